@@ -5,12 +5,10 @@ const utf8 = new TextEncoder();
 
 export class ByteWriter {
   private buffer: Uint8Array<ArrayBuffer>;
-  private view: DataView<ArrayBuffer>;
   private end = 0;
 
   constructor(capacityBytes = 256) {
     this.buffer = new Uint8Array(capacityBytes);
-    this.view = new DataView(this.buffer.buffer);
   }
 
   /** Bytes written so far. */
@@ -25,13 +23,14 @@ export class ByteWriter {
 
   u16(value: number): void {
     this.reserve(2);
-    this.view.setUint16(this.end, value);
+    this.buffer[this.end] = value >> 8;
+    this.buffer[this.end + 1] = value;
     this.end += 2;
   }
 
   u32(value: number): void {
     this.reserve(4);
-    this.view.setUint32(this.end, value);
+    setWord(this.buffer, this.end, value | 0);
     this.end += 4;
   }
 
@@ -39,8 +38,8 @@ export class ByteWriter {
   u53(value: number): void {
     assert(Number.isSafeInteger(value) && value >= 0, "u53 out of range");
     this.reserve(8);
-    this.view.setUint32(this.end, Math.floor(value / 0x1_0000_0000));
-    this.view.setUint32(this.end + 4, value >>> 0);
+    setWord(this.buffer, this.end, (value / 0x1_0000_0000) | 0);
+    setWord(this.buffer, this.end + 4, value | 0);
     this.end += 8;
   }
 
@@ -74,7 +73,7 @@ export class ByteWriter {
   /** Overwrites four bytes written before, at `offset`. */
   patchU32(offset: number, value: number): void {
     assert(offset + 4 <= this.end, "patch beyond the end");
-    this.view.setUint32(offset, value);
+    setWord(this.buffer, offset, value | 0);
   }
 
   /** What was written, without a copy: valid until the next write or reset. */
@@ -91,10 +90,7 @@ export class ByteWriter {
   take(): Uint8Array<ArrayBuffer> {
     const wasteful = this.end * 2 < this.buffer.length;
     const taken = wasteful ? this.buffer.slice(0, this.end) : this.buffer.subarray(0, this.end);
-    if (!wasteful) {
-      this.buffer = new Uint8Array(this.buffer.length);
-      this.view = new DataView(this.buffer.buffer);
-    }
+    if (!wasteful) this.buffer = new Uint8Array(this.buffer.length);
     this.end = 0;
     return taken;
   }
@@ -105,11 +101,20 @@ export class ByteWriter {
   }
 
   private reserve(bytes: number): void {
-    const needed = this.end + bytes;
-    if (needed <= this.buffer.length) return;
+    if (this.end + bytes > this.buffer.length) this.grow(this.end + bytes);
+  }
+
+  private grow(needed: number): void {
     const grown = new Uint8Array(Math.max(needed, this.buffer.length * 2));
     grown.set(this.buffer.subarray(0, this.end));
     this.buffer = grown;
-    this.view = new DataView(grown.buffer);
   }
+}
+
+/** Without a `DataView`, as in `ByteReader`. */
+function setWord(bytes: Uint8Array, at: number, word: number): void {
+  bytes[at] = word >> 24;
+  bytes[at + 1] = word >> 16;
+  bytes[at + 2] = word >> 8;
+  bytes[at + 3] = word;
 }

@@ -18,10 +18,15 @@ export function quorumValue({ voters, outgoing }: Quorum, valueOf: (id: NodeId) 
 }
 
 function majorityValue(voters: readonly NodeId[], valueOf: (id: NodeId) => number): number {
-  const values = voters.map(valueOf).sort((a, b) => b - a);
+  const values = voters.map(valueOf).sort(descending);
   const value = values[majority(voters.length) - 1];
   assert(value !== undefined, "a majority is larger than its voter set");
   return value;
+}
+
+/** Not by their difference: it is an integer for indexes and none for times, and each change between them throws compiled code away. */
+function descending(a: number, b: number): number {
+  return a > b ? -1 : a < b ? 1 : 0;
 }
 
 /** Where an election stands. Voters that have not answered can still tip it while it is `pending`. */

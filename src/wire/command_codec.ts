@@ -16,8 +16,7 @@ import { ByteReader, u32At } from "../lib/byte_reader.ts";
 import type { ByteWriter } from "../lib/byte_writer.ts";
 import { CorruptError } from "../lib/errors.ts";
 import type { Scratch } from "../lib/scratch.ts";
-import { keyTexts } from "./key_text.ts";
-import type { KeyTexts } from "./key_text.ts";
+import { keyText } from "./key_text.ts";
 import { boundProblem, keyProblem, refuse } from "./limits.ts";
 
 export interface PutCommand {
@@ -188,14 +187,12 @@ export class CommandCursor {
   keyEnd = 0;
 
   private readonly reader: ByteReader;
-  private readonly texts: KeyTexts;
   /** What follows the key: the value of a put, the upper end of a range, else nothing. */
   private restStart = 0;
   private restEnd = 0;
 
   constructor(readonly commands: Uint8Array) {
     this.reader = new ByteReader(commands);
-    this.texts = keyTexts(commands);
   }
 
   /** Goes on to the next command; false when there is none. */
@@ -239,7 +236,7 @@ export class CommandCursor {
 
   /** The key, or the lower end of a range, as {@link keyText}. */
   keyText(): string {
-    return this.texts.slice(this.keyStart, this.keyEnd);
+    return keyText(this.keyView());
   }
 
   /** The key as a view. */
@@ -250,7 +247,7 @@ export class CommandCursor {
   /** The upper end of a range as {@link keyText}; null: none. */
   endText(): string | null {
     assert(this.kind === "deleteRange", "only a range has an end");
-    return this.restLength === 0 ? null : this.texts.slice(this.restStart, this.restEnd);
+    return this.restLength === 0 ? null : keyText(this.body());
   }
 
   /** The bounds of a range as views. */

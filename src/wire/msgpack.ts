@@ -1,6 +1,7 @@
 /** MessagePack for one thing only: a short positional array of integers and flags. Refuses to write or read anything else. */
-import { DecodeError, Decoder, Encoder } from "@msgpack/msgpack";
+import { DecodeError, Decoder } from "@msgpack/msgpack";
 import { assert } from "../lib/assert.ts";
+import { ByteWriter } from "../lib/byte_writer.ts";
 import { CorruptError } from "../lib/errors.ts";
 
 /** An integer from 0 up to 2^53 - 1, or a flag. */
@@ -9,7 +10,10 @@ export type Field = number | boolean;
 /** The most fields an array may have. Small, so that no hostile nesting makes the decoder allocate much. */
 const fieldsMax = 15;
 
-const encoder = new Encoder({ initialBufferSize: 256 });
+/** What stands before a value; an array has its length added. */
+const tags = { array: 0x90, false: 0xc2, true: 0xc3, u8: 0xcc, u16: 0xcd, u32: 0xce, u64: 0xcf } as const;
+
+const packed = new ByteWriter(256);
 const decoder = new Decoder({
   maxArrayLength: fieldsMax,
   maxMapLength: 0,
@@ -21,8 +25,32 @@ const decoder = new Decoder({
 /** Packs `fields` as one array. The bytes are valid until the next call: copy them at once. */
 export function packFields(fields: readonly Field[]): Uint8Array {
   assert(fields.length <= fieldsMax, "too many fields for one array");
-  for (const field of fields) assert(typeof field === "boolean" || isCount(field), "a field out of range");
-  return encoder.encodeSharedRef(fields);
+  packed.reset();
+  packed.u8(tags.array + fields.length);
+  for (let i = 0; i < fields.length; i++) {
+    const field = fields[i] ?? NaN;
+    if (typeof field === "boolean") packed.u8(field ? tags.true : tags.false);
+    else packCount(field);
+  }
+  return packed.peek();
+}
+
+/** The library's encoder drops out of compiled code at each integer above 32 bits, and every message has one: its directory. */
+function packCount(count: number): void {
+  assert(isCount(count), "a field out of range");
+  if (count < 0x100) {
+    if (count >= 0x80) packed.u8(tags.u8);
+    packed.u8(count | 0);
+  } else if (count < 0x1_0000) {
+    packed.u8(tags.u16);
+    packed.u16(count | 0);
+  } else if (count < 0x1_0000_0000) {
+    packed.u8(tags.u32);
+    packed.u32(count);
+  } else {
+    packed.u8(tags.u64);
+    packed.u53(count);
+  }
 }
 
 /** Unpacks what {@link packFields} wrote, to be read field by field. Throws {@link CorruptError}. */

@@ -109,17 +109,15 @@ export function decodeRequest(frame: Uint8Array): RpcRequest {
   const consistency = consistencies[reader.u8()];
   if (consistency === undefined) throw new CorruptError("a consistency that is not known");
   if (kind === "write" && consistency !== "linearizable") throw new CorruptError("a write that is not linearizable");
-  const header = {
-    kind,
-    consistency,
-    hops: reader.u8(),
-    requestId: reader.u32(),
-    group: reader.u32(),
-    timeoutMs: reader.u32(),
-    count: reader.u32(),
-  };
-  const proof = (first & flagProof) === 0 ? {} : { proof: new TextDecoder().decode(reader.bytes(reader.u16())) };
-  return { ...header, ...proof, body: reader.bytes(reader.remaining), inFrame: true };
+  const hops = reader.u8();
+  const requestId = reader.u32();
+  const group = reader.u32();
+  const timeoutMs = reader.u32();
+  const count = reader.u32();
+  const proof = (first & flagProof) === 0 ? null : new TextDecoder().decode(reader.bytes(reader.u16()));
+  const body = reader.bytes(reader.remaining);
+  const request = { kind, consistency, hops, requestId, group, timeoutMs, count, body, inFrame: true };
+  return proof === null ? request : { ...request, proof };
 }
 
 /** The id of the request or response in `frame`, even if the rest is broken or of another version; null: too short. */

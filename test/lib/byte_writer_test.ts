@@ -1,5 +1,6 @@
 /** What is written stands where it was written, however often the buffer grows. */
 import { expect, test } from "bun:test";
+import { ByteReader } from "../../src/lib/byte_reader.ts";
 import { ByteWriter } from "../../src/lib/byte_writer.ts";
 import { seededRandom } from "../../src/lib/random.ts";
 
@@ -18,5 +19,23 @@ test("a part that is copied is the same as a view that is written", () => {
       viewed.u8(step);
     }
     expect(copied.take()).toEqual(viewed.take());
+  }
+});
+
+test("integers of every length are big-endian, and read as they were written", () => {
+  for (const [kind, bytes, bitsMax] of [
+    ["u16", 2, 16],
+    ["u32", 4, 32],
+    ["u53", 8, 53],
+  ] as const) {
+    for (let bits = 1; bits <= bitsMax; bits++) {
+      for (const value of [2 ** (bits - 1), Math.floor(2 ** bits * 0.7), 2 ** bits - 1]) {
+        const writer = new ByteWriter(1);
+        writer[kind](value);
+        expect(Buffer.from(writer.peek()).toString("hex")).toBe(value.toString(16).padStart(2 * bytes, "0"));
+        expect(new ByteReader(writer.peek())[kind]()).toBe(value);
+        expect(() => new ByteReader(writer.peek().subarray(1))[kind]()).toThrow("truncated");
+      }
+    }
   }
 });
