@@ -80,9 +80,9 @@ export class KeySpace {
   findAll(bytes: Uint8Array, batch: KeyBatch): void {
     const { table, versions } = this;
     table.findAll(bytes, batch);
-    const { found, hashes, count } = batch;
+    const { found, seen, count } = batch;
+    versions.prefetch({ rows: found, seen, count });
     for (let i = 0; i < count; i++) if (versions.isTombstone(found[i] ?? noRow)) found[i] = noRow;
-    for (let i = 0; i < count; i++) hashes[i] = versions.firstByte(found[i] ?? noRow);
   }
 
   /** The state of a version, good only until the next call; null for none. */

@@ -17,6 +17,9 @@ interface KeyMemory {
 /** Fewer commands are not worth it. Bytes. */
 const commandsBytesMin = 1024;
 
+/** One for all: nothing in it is read after the step that filled it. */
+const batch = new KeyBatch();
+
 /** For whole commands that are about to be applied to `keys`; null for few of them. */
 export function prefetchFor(commands: Uint8Array, keys: KeyMemory): CommandPrefetch | null {
   return commands.length < commandsBytesMin ? null : new CommandPrefetch(commands, keys);
@@ -24,7 +27,6 @@ export function prefetchFor(commands: Uint8Array, keys: KeyMemory): CommandPrefe
 
 class CommandPrefetch {
   private readonly ahead: CommandCursor;
-  private readonly batch = new KeyBatch();
   private left = 0;
 
   constructor(
@@ -42,7 +44,7 @@ class CommandPrefetch {
   }
 
   private look(): void {
-    const { ahead, batch, keys } = this;
+    const { ahead, keys } = this;
     batch.count = 0;
     while (batch.count < batchKeysMax && ahead.next()) batch.add(ahead);
     keys.table.prefetch(ahead.commands, batch);

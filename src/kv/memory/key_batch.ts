@@ -12,6 +12,8 @@ export class KeyBatch {
   readonly hashes = new Int32Array(batchKeysMax);
   /** What was found for each. */
   readonly found = new Int32Array(batchKeysMax);
+  /** Keeps the reads of a prefetch from being optimised away. */
+  readonly seen = new Int32Array(batchKeysMax);
 
   /** Takes in the key of the command or query that `cursor` shows. */
   add({ keyStart, keyEnd }: { readonly keyStart: number; readonly keyEnd: number }): void {

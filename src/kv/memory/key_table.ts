@@ -92,24 +92,25 @@ export class KeyTable {
     }
   }
 
-  /**
-   * Prefetches what {@link find} reads. Leaves the newest versions, as far as the first place tells: another key may stand in the
-   * place of one. The result only keeps the reads from being optimised away.
-   */
-  prefetch(bytes: Uint8Array, { starts, ends, hashes, found, count }: KeyBatch): number {
+  /** Prefetches what {@link find} reads. Leaves the newest versions, as far as hashes tell: another key may have the same. */
+  prefetch(bytes: Uint8Array, { starts, ends, hashes, found, seen, count }: KeyBatch): void {
     const { places, mask, info, keys } = this;
+    // A short loop for each step: the processor looks ahead only so far, and not beyond a branch on what it waits for.
+    for (let i = 0; i < count; i++) hashes[i] = hashOf(this.seed, bytes, starts[i] ?? 0, ends[i] ?? 0);
+    for (let i = 0; i < count; i++) found[i] = places[((hashes[i] ?? 0) & mask) << placeBits] ?? 0;
+    for (let i = 0; i < count; i++) found[i] = this.firstWithHash(hashes[i] ?? 0);
+    for (let i = 0; i < count; i++) seen[i] = info[((found[i] ?? noKey) << infoBits) + bytesAt] ?? 0;
     for (let i = 0; i < count; i++) {
-      const hash = hashOf(this.seed, bytes, starts[i] ?? 0, ends[i] ?? 0);
-      hashes[i] = hash;
-      found[i] = places[((hash & mask) << placeBits) + 1] ?? noKey;
+      seen[i] = keys.lengthAt(seen[i] ?? 0);
+      found[i] = this.newest(found[i] ?? noKey);
     }
-    let seen = 0;
-    for (let i = 0; i < count; i++) {
-      const start = (found[i] ?? noKey) << infoBits;
-      seen |= keys.lengthAt(info[start + bytesAt] ?? 0);
-      found[i] = info[start + newestAt] ?? noRow;
-    }
-    return seen;
+  }
+
+  private firstWithHash(hash: number): KeyNumber {
+    const { places, mask } = this;
+    let place = hash & mask;
+    while (places[place << placeBits] !== hash && this.keyAt(place) !== noKey) place = (place + 1) & mask;
+    return this.keyAt(place);
   }
 
   /** Prefetches what {@link newest} and {@link place} read. */

@@ -30,7 +30,7 @@
  *
  *     hash table, numbers of keys   grow by doubling or by half; numbers of deleted keys are given again
  *     KeyBytes                      grows by half; rewritten once more than half of it belongs to deleted keys
- *     Rows                          grow by blocks of 64 KiB, which stay; freed rows are taken first
+ *     Rows                          grow by blocks of 1 MiB, which stay; freed rows are taken first
  *     slabs                         come and go. Compaction moves values together where most places are free
  *
  * **Prefetching.** What belongs to one key lies in five places, and the processor waits for each. So keys are looked up 32 at a

@@ -38,10 +38,12 @@ export interface RowData {
   length: number;
 }
 
-/** Rows of a block, as a power of two: 64 KiB. */
-const blockBits = 10;
+/** Rows of a block, as a power of two: 1 MiB, so that the blocks of a million keys are few enough to stay in the cache. */
+const blockBits = 14;
 const blockRows = 1 << blockBits;
 const rowMask = blockRows - 1;
+/** The first block doubles from so many rows on: most spaces are small. */
+const firstRowsMin = 64;
 
 /** A row is eight numbers of eight bytes, or sixteen of four: four of the first kind, and then the others. */
 const floatBits = 3;
@@ -64,15 +66,17 @@ class Block {
   readonly floats: Float64Array;
   readonly words: Int32Array;
 
-  constructor() {
-    const memory = new ArrayBuffer(blockRows << (floatBits + 3));
+  constructor(rows: number) {
+    const memory = new ArrayBuffer(rows << (floatBits + 3));
     this.floats = new Float64Array(memory);
     this.words = new Int32Array(memory);
   }
 }
 
 export class Rows {
-  private readonly blocks = [new Block()];
+  private readonly blocks = [new Block(firstRowsMin)];
+  /** Rows of all blocks. */
+  private capacity = firstRowsMin;
   /** The first row that was never taken. */
   private fresh: Row = noRow + 1;
   /** Rows that were freed. Not a chain through the rows themselves: each would be waited for. */
@@ -88,8 +92,20 @@ export class Rows {
     const freed = this.freed.pop();
     if (freed !== undefined) return freed;
     const row = this.fresh++;
-    if (row >>> blockBits === this.blocks.length) this.blocks.push(new Block());
+    if (row === this.capacity) this.grow();
     return row;
+  }
+
+  private grow(): void {
+    if (this.capacity >= blockRows) {
+      this.blocks.push(new Block(blockRows));
+      this.capacity += blockRows;
+      return;
+    }
+    this.capacity *= 2;
+    const grown = new Block(this.capacity);
+    grown.words.set(this.blockOf(noRow).words);
+    this.blocks[0] = grown;
   }
 
   /** Frees `row`. */

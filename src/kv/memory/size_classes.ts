@@ -37,9 +37,9 @@ export class Slab {
   readonly slots: number;
   /** Where it stands among the slabs with free places; -1: not there. */
   listedAt = -1;
+  /** The row of each place that is taken. Those that were left make a chain: each has minus the number of the one that was left before. */
   private readonly owners: Int32Array;
-  /** Places that were left, the last one first. */
-  private readonly left: Int16Array;
+  private lastLeft = 0;
   private leftCount = 0;
   /** The first place that was never taken. */
   private fresh = 0;
@@ -51,7 +51,6 @@ export class Slab {
   ) {
     this.slots = slotBytes === 0 ? 0 : Math.floor(bytes.length / slotBytes);
     this.owners = new Int32Array(this.slots);
-    this.left = new Int16Array(this.slots);
   }
 
   get used(): number {
@@ -64,21 +63,26 @@ export class Slab {
 
   /** Whose place it is; none: it is free. */
   owner(slot: number): Row {
-    return this.owners[slot] ?? noRow;
+    return Math.max(noRow, this.owners[slot] ?? noRow);
   }
 
   /** Gives a free place to `row`, and returns its number. */
   take(row: Row): number {
     assert(this.hasRoom, "no free place in this slab");
-    const slot = this.leftCount > 0 ? (this.left[--this.leftCount] ?? 0) : this.fresh++;
+    const slot = this.leftCount > 0 ? this.lastLeft : this.fresh++;
+    if (this.leftCount > 0) {
+      this.leftCount--;
+      this.lastLeft = 0 - (this.owners[slot] ?? 0);
+    }
     this.owners[slot] = row;
     return slot;
   }
 
   leave(slot: number): void {
     assert(this.owner(slot) !== noRow, "place freed twice");
-    this.owners[slot] = noRow;
-    this.left[this.leftCount++] = slot;
+    this.owners[slot] = 0 - this.lastLeft;
+    this.lastLeft = slot;
+    this.leftCount++;
   }
 }
 

@@ -3,6 +3,7 @@
  * its own for each value would be new memory with every put, which the system has to clear, and one object more.
  */
 import { assert } from "../../lib/assert.ts";
+import { release } from "../../lib/release.ts";
 import { type Row, type RowData, type Rows, noRow } from "./rows.ts";
 import { type SizeClass, Slab, classOf, newSizeClasses, slotBytesMax } from "./size_classes.ts";
 
@@ -13,9 +14,9 @@ const slabBytesMin = 4 * 1024;
 const spareSlabsMax = 16;
 /**
  * Which share of the places of a size may be free before they are taken one by one: before, an empty slab is, where the next
- * values lie side by side. A value that is copied to a place of its own waits for memory, and takes a put a fifth of its time longer.
+ * values lie side by side. A value that is copied to a place of its own waits for memory.
  */
-const freeShareMax = 1 / 3;
+const freeShareMax = 1 / 8;
 /** The same once so many bytes are free in all: then memory counts for more. */
 const ampleFreeBytes = 16 * 1024 * 1024;
 const scarceShareMax = 1 / 16;
@@ -154,7 +155,7 @@ export class ValueSlabs {
     size.removePartial(slab);
     size.places -= slab.slots;
     this.giveBack(slab);
-    if (slab.bytes.length !== slabBytes || this.spare.length >= spareSlabsMax) return;
+    if (slab.bytes.length !== slabBytes || this.spare.length >= spareSlabsMax) return release(slab.bytes);
     this.spare.push(slab.bytes);
     this.held += slabBytes;
   }

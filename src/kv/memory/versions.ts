@@ -98,13 +98,8 @@ export class Versions {
     return row;
   }
 
-  /** The first byte of the value of `row`; 0 for none. */
-  firstByte(row: Row): number {
-    return this.slabs.slab(this.rows.slab(row)).bytes[this.rows.offset(row)] ?? 0;
-  }
-
-  /** Prefetches what {@link show} reads for the rows of `ahead`. */
-  prefetch({ rows, seen, count }: PrefetchBatch): void {
+  /** Prefetches what {@link show} reads for the first `count` of `rows`. */
+  prefetch({ rows, seen, count }: Pick<PrefetchBatch, "rows" | "seen" | "count">): void {
     const { slabs } = this;
     for (let i = 0; i < count; i++) seen[i] = this.rows.length(rows[i] ?? noRow);
     for (let i = 0; i < count; i++) {

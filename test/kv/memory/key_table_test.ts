@@ -79,7 +79,7 @@ test("keeps a hundred thousand keys, and none that was taken out", () => {
   expect(wrong).toEqual([]);
 });
 
-test("many keys looked for together: what is there is found, and a look alone tells most of it", () => {
+test("many keys looked for together: what is there is found, and a prefetch finds it too, where keys collide", () => {
   const table = new KeyTable(7);
   const keys = Array.from({ length: 3200 }, (_, number) => `key/${number}`);
   const versions = keys.map((_, at) => (at % 3 === 0 ? noRow : at + 1));
@@ -97,8 +97,7 @@ test("many keys looked for together: what is there is found, and a look alone te
     table.findAll(bytesOf(bytes), batch);
     expect([...batch.found]).toEqual(versions.slice(first, first + batchKeysMax));
   }
-  expect(seen).toBeGreaterThan(1500); // the others collide with another key
-  expect(seen).toBeLessThan(3000);
+  expect(seen).toBe(keys.length);
 });
 
 test("a key is added once, and only a key that exists is deleted", () => {

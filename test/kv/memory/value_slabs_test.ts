@@ -83,9 +83,9 @@ describe("values in slabs", () => {
   });
 
   /** How much of the memory of `count` values of 256 bytes is free, as a share of what they are, when others have taken their places many times. */
-  function freeShare(world: World, count: number): number {
+  function freeShare(world: World, count: number, bytes = 256): number {
     const random = seededRandom(6);
-    const value = new Uint8Array(256);
+    const value = new Uint8Array(bytes);
     const owners = Array.from({ length: count }, () => world.settle(value));
     for (let step = 0; step < 3 * count; step++) {
       const at = random.integer(0, count - 1);
@@ -98,17 +98,17 @@ describe("values in slabs", () => {
     return share;
   }
 
-  test("that come and go anywhere leave half as much room free while they are few, so that the next ones lie side by side", () => {
+  test("that come and go anywhere leave a seventh as much room free while they are few, so that the next ones lie side by side", () => {
     const share = freeShare(new World(), 30_000);
-    expect(share).toBeGreaterThan(0.4);
-    expect(share).toBeLessThan(0.55);
+    expect(share).toBeGreaterThan(0.12);
+    expect(share).toBeLessThan(0.16);
   });
 
   test("leave little room free once they are many; when these are gone, few are few again", () => {
     const world = new World();
-    expect(freeShare(world, 300_000)).toBeLessThan(0.25);
+    expect(freeShare(world, 50_000, 4096)).toBeLessThan(0.1);
     expect(world.slabs.freeBytes).toBeLessThan(100_000);
-    expect(freeShare(world, 30_000)).toBeGreaterThan(0.4);
+    expect(freeShare(world, 30_000)).toBeGreaterThan(0.12);
   });
 
   test("of which few live on are moved together, and stay what they are", () => {
