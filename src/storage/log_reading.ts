@@ -1,5 +1,6 @@
 /** What every store does when it reads its log: prove it whole, name the damage, end a range at its limit. Knows no disk. */
 import { CorruptError } from "../lib/errors.ts";
+import { release } from "../lib/release.ts";
 import type { Entry, EntryId, GroupId, HardState } from "../raft/mod.ts";
 
 /** What must hold before the first entry and beyond the last. */
@@ -33,6 +34,14 @@ export function checkLog(
     last = { index, term };
   }
   return { last, termRuns, memberships };
+}
+
+/** Frees the commands of each of `copies` when the next is asked for: a long log is then checked in the same few blocks of memory. */
+export function* releasing(copies: Iterable<Entry>): Iterable<Entry> {
+  for (const entry of copies) {
+    yield entry;
+    if (entry.kind === "commands") release(entry.payload);
+  }
 }
 
 /** The first of `entries`, as many as `bytesMax` bytes of payload allow, but at least one. */

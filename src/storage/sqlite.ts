@@ -9,7 +9,7 @@ import { SqliteError, type SqliteDatabase, type SqliteStatement } from "../runti
 import { CommitFile, decodeNote, encodeNote, newestCommitted, readCommitFile } from "./commit_note.ts";
 import { lockDirectory, type DirectoryLocation, type DirectoryLock } from "./directory_lock.ts";
 import { Leftovers } from "./leftovers.ts";
-import { checkLog, damagedEntry, takeEntries } from "./log_reading.ts";
+import { checkLog, damagedEntry, releasing, takeEntries } from "./log_reading.ts";
 import {
   decodeEntry,
   decodeGroup,
@@ -315,7 +315,7 @@ export class SqliteStorage implements Storage {
     const last = this.lastEntry(group);
     const lastIndex = Math.max(row.lastIndexMin, compacted.index, last instanceof SqliteError ? 0 : last);
     const entries = this.entriesOf(group, { from: compacted.index + 1, to: lastIndex });
-    const log = checkLog({ group, compacted, hardState }, entries); // names the first entry that cannot be read
+    const log = checkLog({ group, compacted, hardState }, releasing(entries)); // names the first entry that cannot be read
     if (last instanceof SqliteError) throw last;
     const notes = [this.noteAt(group, log.last.index), readCommitFile(this.directory, this.notesOwner, group)];
     return { row, ...log, committed: newestCommitted({ compacted, ...log }, notes) };
