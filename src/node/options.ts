@@ -24,6 +24,11 @@ export interface NodeLimits {
    */
   readonly commitNewsMs: number;
   /**
+   * How long small entries may wait for more before they are sent to a follower that the last commit did not need. So much can it lag, and so
+   * long does one commit wait where a needed follower fails. Left out: not at all. Milliseconds.
+   */
+  readonly spareDelayMs?: number;
+  /**
    * How long reads may wait for the round of earlier ones to be answered, to share the next round with all that come meanwhile:
    * each costs every node a message and a turn. Longer than a round takes between near machines. Milliseconds.
    */
@@ -60,7 +65,7 @@ export interface NodeLimits {
   readonly inflightBytesMax: number;
   /** The uncommitted tail of the log; beyond it nothing is proposed (rule L12). What a busy machine commits in a fifth of a second. Bytes. */
   readonly uncommittedBytesMax: number;
-  /** The newest entries that stay in memory for followers that lag a little; older ones are read from disk. Bytes. */
+  /** The newest entries that stay in memory for followers that lag a little; older ones are read from disk. Few, so that they die young for the collector. Bytes. */
   readonly tailBytesMax: number;
   /** Commands that wait to be proposed or to be applied; beyond it they are refused as overloaded. What is allowed at a time is less while they wait for long. Bytes. */
   readonly waitingBytesMax: number;
@@ -98,7 +103,7 @@ export interface NodeLimits {
   /** What stays in the log before a snapshot, so that a follower that was away for a moment needs none. Entries and bytes, whichever is less. */
   readonly trailingEntries: number;
   readonly trailingBytes: number;
-  /** What one turn writes to a snapshot, so that requests hardly wait for it. Bytes. */
+  /** What one turn writes to a snapshot, so that requests hardly wait for it; a few times as much after it has applied many commands. Bytes. */
   readonly snapshotSliceBytes: number;
   /** What one message carries of a snapshot: small enough that it does not delay the heartbeats after it on a slow link. Bytes. */
   readonly chunkBytesMax: number;
@@ -113,6 +118,7 @@ export const defaultLimits: NodeLimits = {
   heartbeatMs: 80,
   restAfterMs: 250,
   commitNewsMs: 5,
+  spareDelayMs: 5,
   readRoundMs: 5,
   readsDelayedMin: 8,
   readDelayMs: 2,
@@ -127,7 +133,7 @@ export const defaultLimits: NodeLimits = {
   inflightMessagesMax: 256,
   inflightBytesMax: 16 * 1024 * 1024,
   uncommittedBytesMax: 16 * 1024 * 1024,
-  tailBytesMax: 8 * 1024 * 1024,
+  tailBytesMax: 1024 * 1024,
   waitingBytesMax: 32 * 1024 * 1024,
   waitingWritesMax: 200_000,
   waitGoalMs: 125,
@@ -151,7 +157,6 @@ export const defaultLimits: NodeLimits = {
 export const smallMemoryLimits: Partial<NodeLimits> = {
   inflightBytesMax: 4 * 1024 * 1024,
   uncommittedBytesMax: 4 * 1024 * 1024,
-  tailBytesMax: 1024 * 1024,
   waitingBytesMax: 8 * 1024 * 1024,
 };
 

@@ -49,6 +49,13 @@ interface Receiving {
 /** How many times the usual trailing part stays in the log for followers that answer and lag. */
 const trailingFactorMax = 4;
 
+/**
+ * How many times as fast as the log a snapshot grows, up to so many slices in a turn. What is overwritten meanwhile stays in memory until the
+ * snapshot has passed it, and in the log for the next start.
+ */
+const paceFactor = 4;
+const slicesAtOnceMax = 8;
+
 export class Snapshotter {
   private readonly readers: SnapshotReaders;
   private taking: Taking | null = null;
@@ -56,6 +63,8 @@ export class Snapshotter {
   private trail: Trail;
   /** What was applied since the newest snapshot. */
   private sinceSnapshot: Stretch = { entries: 0, bytes: 0 };
+  /** Payload that was applied since the last slice of a snapshot was written. Bytes. */
+  private appliedSinceSlice = 0;
   /** Up to where the log reached when the node began. Until that is applied it serves no client, and should lose no time; null before it is known. */
   private replayEnd: Index | null = null;
   /** The length of the newest image. */
@@ -106,6 +115,7 @@ export class Snapshotter {
       entries: this.sinceSnapshot.entries + 1,
       bytes: this.sinceSnapshot.bytes + entry.payload.length,
     };
+    if (this.taking !== null) this.appliedSinceSlice += entry.payload.length;
     this.trail.add(entry);
   }
 
@@ -140,7 +150,10 @@ export class Snapshotter {
   }
 
   private takeSlice(raft: Raft, { meta, writer, image, covered }: Taking): void {
-    const slice = image.next(this.limits.snapshotSliceBytes);
+    const { snapshotSliceBytes } = this.limits;
+    const paced = Math.min(paceFactor * this.appliedSinceSlice, slicesAtOnceMax * snapshotSliceBytes);
+    this.appliedSinceSlice = 0;
+    const slice = image.next(Math.max(snapshotSliceBytes, paced));
     if (slice !== null) {
       writer.append(slice);
       return;

@@ -4,6 +4,7 @@ import type { Log } from "./log.ts";
 import { votersOf } from "./membership.ts";
 import { quorumValue } from "./quorum.ts";
 import type { Leader } from "./roles.ts";
+import { markSpareFollowers } from "./spare_followers.ts";
 import type { RaftState } from "./state.ts";
 import type { EntryId, Index, NodeId } from "./types.ts";
 
@@ -17,6 +18,7 @@ export function maybeCommit(state: RaftState, leader: Leader): void {
   if (followersKnowCommit(state, leader)) leader.newsFrom = state.now + state.options.commitNewsMs;
   const first = log.commitIndex + 1;
   log.commitTo(index);
+  markSpareFollowers(state, leader);
   tellCommitted(state, first, storedBy(state, leader, index));
   for (
     let first = leader.proposed.peek();
@@ -44,10 +46,10 @@ function storedBy(state: RaftState, leader: Leader, index: Index): readonly Node
   );
 }
 
-/** Whether each follower that can be sent to knows the present commit index. */
+/** Whether each follower that can be sent to knows the present commit index, or will hear it with entries that wait for it. */
 function followersKnowCommit({ log }: RaftState, leader: Leader): boolean {
-  for (const { paused, commitIndexSent } of leader.progress.values())
-    if (!paused && commitIndexSent < log.commitIndex) return false;
+  for (const { paused, nextIndex, commitIndexSent } of leader.progress.values())
+    if (!paused && nextIndex > log.lastIndex && commitIndexSent < log.commitIndex) return false;
   return true;
 }
 

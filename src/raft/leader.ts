@@ -5,8 +5,10 @@ import { maybeBind, maybeEndChange } from "./membership_change.ts";
 import { readsDeadline } from "./read_index.ts";
 import { replicateTo } from "./replication.ts";
 import type { Leader } from "./roles.ts";
+import { batchesDeadline } from "./spare_followers.ts";
 import type { RaftState } from "./state.ts";
 import { becomeFollower } from "./transitions.ts";
+import type { Millis } from "./types.ts";
 
 /**
  * Steps down without a quorum (thesis §6.2) or a disk (rule P16), ends a transfer that takes too long, and sends heartbeats.
@@ -35,6 +37,17 @@ export function tickLeader(state: RaftState, leader: Leader): void {
   if (state.now < leader.heartbeatDeadline) return;
   if (leader.transfer !== null) leader.transfer.isSent = false;
   startRound(state, leader);
+}
+
+/** When a leader has something to do next. */
+export function leaderDeadline(state: RaftState, leader: Leader): Millis {
+  return Math.min(
+    leader.heartbeatDeadline,
+    leader.newsFrom > state.now ? leader.newsFrom : Infinity,
+    batchesDeadline(state, leader),
+    readsDeadline(state, leader),
+    leader.transfer?.deadline ?? Infinity,
+  );
 }
 
 /** Sends what the turn's inputs made necessary. */

@@ -10,7 +10,7 @@ import { isRefused, noteRefusal, refuseDirectory } from "./directories.ts";
 import { onVoteDurable, stepCandidate, stepPreCandidate, tickCandidate } from "./election.ts";
 import { stepFollower, tickFollower } from "./follower.ts";
 import { canInstall, install, refuseInstall } from "./install_snapshot.ts";
-import { flushLeader, tickLeader } from "./leader.ts";
+import { flushLeader, leaderDeadline, tickLeader } from "./leader.ts";
 import { startTransfer, stepTimeoutNow } from "./leadership_transfer.ts";
 import { neededIndex, restoreSnapshot, takeSnapshot } from "./log_compaction.ts";
 import { Log } from "./log.ts";
@@ -19,7 +19,7 @@ import type { MembershipTarget } from "./membership.ts";
 import type { Message } from "./message.ts";
 import type { RaftOptions } from "./options.ts";
 import { propose } from "./proposals.ts";
-import { askReads, read, readsDeadline, stepReadIndex, stepReadIndexResponse } from "./read_index.ts";
+import { askReads, read, stepReadIndex, stepReadIndexResponse } from "./read_index.ts";
 import type {
   Compaction,
   MembershipPlan,
@@ -236,15 +236,7 @@ export class Raft {
   /** When {@link tick} has something to do next. */
   get deadline(): Millis {
     const { role, options, preVotesWaiting } = this.state;
-    if (role.kind === "leader") {
-      const newsDeadline = role.newsFrom > this.state.now ? role.newsFrom : Infinity;
-      return Math.min(
-        role.heartbeatDeadline,
-        newsDeadline,
-        readsDeadline(this.state, role),
-        role.transfer?.deadline ?? Infinity,
-      );
-    }
+    if (role.kind === "leader") return leaderDeadline(this.state, role);
     const deadline = Math.min(
       this.state.electionDeadline,
       preVotesWaiting.size === 0 ? Infinity : this.state.votesFrom,

@@ -83,6 +83,7 @@ for (const seed of [1, 2, 3]) {
     while (left.size > 1) {
       const { id } = leaderAmong(cluster, [...left]);
       left.delete(id);
+      writer.write();
       changeUnder(writer, cluster, { kind: "remove", id });
     }
     const last = leaderAmong(cluster, [...left]);

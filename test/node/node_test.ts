@@ -300,7 +300,7 @@ test("a transfer to a node that does not answer ends, and the leader goes on", (
   const target = cluster.follower();
   cluster.isolate(target.id);
   const before = cluster.put(leader, "a", "1");
-  cluster.settle();
+  cluster.until(() => before.end !== null);
   expect(before.end?.kind).toBe("applied");
   const ends: string[] = [];
   leader.transferLeader(0, target.id, (outcome) => ends.push(outcome.kind));

@@ -21,8 +21,8 @@ function fill(
   { from, count }: { readonly from: number; readonly count: number },
 ): void {
   for (let i = from; i < from + count; i++) {
-    cluster.put(node, `key ${i % 7}`, `value ${i} `.padEnd(40, "."));
-    cluster.settle();
+    const put = cluster.put(node, `key ${i % 7}`, `value ${i} `.padEnd(40, "."));
+    cluster.until(() => put.end !== null);
   }
 }
 
@@ -171,7 +171,7 @@ describe("snapshots", () => {
   });
 
   test("writes go on while a snapshot is taken, a slice a turn", () => {
-    const cluster = new TestCluster({ nodes: 1, limits: { ...limits, snapshotEntries: 50, snapshotSliceBytes: 10 } });
+    const cluster = new TestCluster({ nodes: 1, limits: { ...limits, snapshotEntries: 50, snapshotSliceBytes: 1 } });
     const leader = cluster.leader();
     const ends: { end: unknown }[] = [];
     for (let i = 0; i < 400; i++) {
@@ -187,6 +187,17 @@ describe("snapshots", () => {
     cluster.start(1);
     const again = cluster.leader();
     cluster.until(() => again.status(0).key_count === 400);
+  });
+
+  test("a snapshot keeps pace with the writes beside it", () => {
+    const cluster = new TestCluster({ nodes: 1, limits: { ...limits, snapshotEntries: 50, snapshotSliceBytes: 1000 } });
+    const leader = cluster.leader();
+    let puts = 0;
+    for (; leader.status(0).snapshot_index === 0; puts++) {
+      cluster.put(leader, `key ${puts}`, "v".repeat(1000));
+      cluster.clock.runDeferred();
+    }
+    expect(puts).toBeLessThan(1.4 * leader.status(0).snapshot_index);
   });
 
   test("C3 a request whose entry comes as part of a snapshot has an unknown outcome", () => {

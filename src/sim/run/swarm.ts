@@ -164,6 +164,7 @@ function drawLimits(
     silenceTimeoutsMax: defaultLimits.silenceTimeoutsMax,
     campaignTimeoutsMax: defaultLimits.campaignTimeoutsMax,
     commitNewsMs: pick(news, [0, 0, 2, 5, 20]),
+    spareDelayMs: pick(news, [0, 5, 5, 20]),
     readRoundMs: pick(rounds, [0, 2, 5, 20]),
     readsDelayedMin: pick(rounds, [1, 2, 8]),
     readDelayMs: pick(rounds, [0, 2, 10]),
