@@ -10,12 +10,16 @@ const normal: Readonly<Record<string, string>> = {
   MIMALLOC_PURGE_DELAY: "10000",
   /** And looks for what is free among what is not no more often than that: every time it finds what is about to be asked for. */
   MIMALLOC_PURGE_HOLES_MIN_INTERVAL: "10000",
-  /** New memory comes in large pages, where the system has them: one fault in the place of 512. */
-  MIMALLOC_ALLOW_THP: "1",
+  /** Large pages, which short commands use, would round up what is set aside for each size of buffer: 30 MB in all. */
+  MIMALLOC_ALLOW_THP: "0",
   /** The collector does not hand single pages of its blocks back. */
   BUN_JSC_decommitUnusedMarkedBlockPages: "0",
-  /** The heap may grow by a third of what lives in it before it is collected, and not to four times: the store is few objects, so that takes 30 ms. */
-  BUN_JSC_heapGrowthMaxIncrease: "0.3",
+  /** The heap may grow by a fifth of what lives in it before it is collected, and not to four times: the store is few objects, so that takes 30 ms. */
+  BUN_JSC_heapGrowthMaxIncrease: "0.2",
+  /** Else the line above counts only on machines with 16 GiB, and on smaller ones the heap doubles. */
+  BUN_JSC_heapGrowthFunctionThresholdInMB: "0",
+  /** Old objects are looked at once less than this share of the heap is left for new ones. With the usual third, every second collection would. */
+  BUN_JSC_minEdenToOldGenerationRatio: "0.14",
   /** How often it looks whether anything became garbage, in milliseconds: a node with a thousand idle spaces would do little else every second. */
   BUN_GC_TIMER_INTERVAL: "30000",
   /** What runs often is compiled as soon as usual: the executable does that ten times as late, for the sake of short commands. */
@@ -29,7 +33,6 @@ const small: typeof normal = {
   ...normal,
   MIMALLOC_PURGE_DELAY: "0",
   MIMALLOC_PURGE_HOLES_MIN_INTERVAL: "100",
-  MIMALLOC_ALLOW_THP: "0",
   BUN_JSC_decommitUnusedMarkedBlockPages: "1",
   BUN_JSC_heapGrowthMaxIncrease: "0.1",
   BUN_GC_TIMER_INTERVAL: "1000",

@@ -167,7 +167,10 @@ export class RealCluster {
     if (program === undefined) throw new Error(`node ${id} has no program`);
     const args = [...before, "node", "start", "--id", `${id}`, ...membership, "--data", data, ...this.flags];
     const log = openSync(join(this.directory, `n${id}.log`), "a"); // its own: whoever sees it end can read its last words
-    this.children.set(id, spawn(program, args, { stdio: ["ignore", "ignore", log], env: environment() }));
+    this.children.set(
+      id,
+      spawn(program, args, { stdio: ["ignore", "ignore", log], env: { ...settingsOfNodes, ...environment() } }),
+    );
     closeSync(log);
   }
 
@@ -301,7 +304,6 @@ export async function withLogs(cluster: RealCluster, body: (cluster: RealCluster
 /** Ours, without what would point the executable at some other cluster of the user, and with time for a busy machine. */
 function environment(): Record<string, string | undefined> {
   return {
-    ...settingsOfNodes,
     ...process.env,
     PROA_ENDPOINTS: undefined,
     PROA_TIMEOUT: "30s",
