@@ -12,7 +12,8 @@ import { run } from "../helpers/run.ts";
 const pathOf = (path: string): string => fileURLToPath(new URL(`../../${path}`, import.meta.url));
 const rules = readFileSync(pathOf("deploy/prometheus/proa_rules.yml"), "utf8");
 const manual = readFileSync(pathOf("docs/metrics.md"), "utf8");
-const cases = readFileSync(pathOf("test/deploy/alerts.yml"), "utf8");
+const caseFiles = ["test/deploy/alerts.yml", "test/deploy/slow_alerts.yml"].map(pathOf);
+const cases = caseFiles.map((file) => readFileSync(file, "utf8")).join("\n");
 
 interface Panel {
   readonly title: string;
@@ -82,6 +83,6 @@ withPromtool("Prometheus takes the rules, and the queries of the dashboard", asy
 });
 
 withPromtool("each alert fires on its case, and none on a healthy cluster", async () => {
-  const { status, stderr } = await run("promtool", ["test", "rules", pathOf("test/deploy/alerts.yml")]);
+  const { status, stderr } = await run("promtool", ["test", "rules", ...caseFiles]);
   expect([status, stderr]).toEqual([0, ""]);
 });

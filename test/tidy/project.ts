@@ -53,8 +53,11 @@ export function parseSources(project: Project): readonly Source[] {
   return [...project].filter(([path]) => /\.(tsx?|mjs|js)$/.test(path)).map(([path, text]) => parse(path, text));
 }
 
+/** No rule looks at the tags of comments. */
+const parsing = { languageVersion: ts.ScriptTarget.Latest, jsDocParsingMode: ts.JSDocParsingMode.ParseNone };
+
 function parse(path: string, text: string): Source {
-  const ast = ts.createSourceFile(path, text, ts.ScriptTarget.Latest, true);
+  const ast = ts.createSourceFile(path, text, parsing, true);
   const imports: Import[] = [];
   walk(ast, (node) => {
     const found = importOf(node);
@@ -68,8 +71,11 @@ function parse(path: string, text: string): Source {
 
 /** Calls `visit` for `node` and for all below it. */
 export function walk(node: ts.Node, visit: (node: ts.Node) => void): void {
-  visit(node);
-  ts.forEachChild(node, (child) => walk(child, visit));
+  const descend = (below: ts.Node): void => {
+    visit(below);
+    ts.forEachChild(below, descend);
+  };
+  descend(node);
 }
 
 /** The line of `node`, counted from 1. */

@@ -1,0 +1,36 @@
+# Alerts that take hours to fire, in longer steps than those of alerts.yml: promtool evaluates every rule at each.
+rule_files: [../../deploy/prometheus/proa_rules.yml]
+evaluation_interval: 10m
+
+tests:
+  - name: a node restarts, another has a key or version of its own
+    interval: 1m
+    input_series:
+      - { series: 'process_start_time_seconds{job="proa",instance="a"}', values: "1+60x400" }
+      - { series: 'proa_transport_frames_refused_total{job="proa",instance="a",reason="foreign"}', values: "0+60x400" }
+      - { series: 'proa_build_info{job="proa",instance="a",version="1",runtime="bun"}', values: "1x400" }
+      - { series: 'proa_build_info{job="proa",instance="b",version="2",runtime="bun"}', values: "1x400" }
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 400m
+        exp_samples:
+          - { labels: '{alertname="ProaRestarts"}', value: 1 }
+          - { labels: '{alertname="ProaForeignFrames"}', value: 1 }
+          - { labels: '{alertname="ProaVersionsDiffer"}', value: 1 }
+
+  - name: disk, file descriptors and certificates run out
+    interval: 1m
+    input_series:
+      - { series: 'proa_certificate_expiry_time_seconds{job="proa",instance="a",kind="node"}', values: "864000x420" }
+      - { series: 'proa_disk_available_bytes{job="proa",instance="a"}', values: "500-1x420" }
+      - { series: 'proa_disk_size_bytes{job="proa",instance="a"}', values: "1000x420" }
+      - { series: 'process_open_fds{job="proa",instance="a"}', values: "900x420" }
+      - { series: 'process_max_fds{job="proa",instance="a"}', values: "1024x420" }
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 420m
+        exp_samples:
+          - { labels: '{alertname="ProaCertificateExpires"}', value: 1 }
+          - { labels: '{alertname="ProaDiskAlmostFull"}', value: 1 }
+          - { labels: '{alertname="ProaDiskFillsUp"}', value: 1 }
+          - { labels: '{alertname="ProaFileDescriptors"}', value: 1 }
