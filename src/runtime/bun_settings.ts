@@ -26,6 +26,8 @@ const normal: Readonly<Record<string, string>> = {
   BUN_JSC_thresholdForJITAfterWarmUp: "500",
   /** What runs is compiled to the last degree after ten times as much as usual: else that takes a third of a node's time at first, for what is seldom run, too. */
   BUN_JSC_thresholdForFTLOptimizeAfterWarmUp: "1000000",
+  /** Towards that a pass of a loop counts as much as a call, not a fifteenth: loops over the commands of a batch are where the time goes. */
+  BUN_JSC_ftlTierUpCounterIncrementForLoop: "15",
 };
 
 /** For machines that have little: what is freed goes back at once, and what lives is collected sooner. */
