@@ -1,17 +1,19 @@
 /**
  * Where the time goes. For one request: each hop of a median put or get between its client, the leader and the follower that answers first.
  * For a start: what the three nodes of a cluster with many keys do until they take a put. For many requests at a time: what takes the processors.
- * For memory: what a node holds after many puts.
+ * For memory: what a node holds after many puts. For features: how long a put takes without each of them.
  *
  *     bun bench/timeline.ts [put|get] [requests] [puts or gets in each]
+ *     bun bench/timeline.ts features
  *     bun bench/timeline.ts start [keys]
  *     bun bench/timeline.ts load|memory [options of proa bench]
  *
- * The nodes run from the sources, with `bench/timeline/stamps.ts` or `memory_note.ts` loaded before them; for `load` it is the executable.
+ * The nodes run from the sources, with `bench/timeline/stamps.ts`, `without.ts` or `memory_note.ts` loaded before them; for `load` it is the executable.
  */
 import { mkdtempSync, rmSync } from "node:fs";
 import { loadavg, tmpdir } from "node:os";
 import { join } from "node:path";
+import { timeFeatures } from "./timeline/features.ts";
 import type { Hop } from "./timeline/hops.ts";
 import { type Part, partMemory } from "./timeline/memory.ts";
 import { timeRequests } from "./timeline/requests.ts";
@@ -31,6 +33,10 @@ try {
     const size = Number(sizeText ?? 1);
     const title = size === 1 ? `a median ${what}, µs` : `a median request of ${size} ${what}s, µs`;
     print(title, await timeRequests(program, stamps, { op: what, count, size }), 1);
+  } else if (what === "features") {
+    console.log("a median put, µs\n");
+    for (const [title, micros] of await timeFeatures(programWith("./bench/timeline/without.ts")))
+      console.log(`${micros.toFixed(0).padStart(6)}  ${title}`);
   } else if (what === "start") {
     const keys = Number(countText ?? 1_000_000);
     print(`a start of three nodes with ${keys} keys, ms`, await timeStart(program, stamps, keys), 1000);
@@ -38,7 +44,7 @@ try {
     const options = more.length > 0 ? more : ["--in-flight", "2000"];
     if (what === "load") printShares(options, await timeThreads(options));
     else printParts(await partMemory(programWith("./bench/timeline/memory_note.ts"), stamps, options));
-  } else throw new Error(`the first argument is put, get, start, load or memory, not ${what}`);
+  } else throw new Error(`the first argument is put, get, features, start, load or memory, not ${what}`);
 } finally {
   rmSync(stamps, { recursive: true });
 }

@@ -4,30 +4,19 @@ import { renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { stampsVariable } from "./stamp.ts";
 
-/** What the engine counts. Bytes. */
-export interface Heap {
-  readonly objects: number;
-  readonly buffers: number;
-}
-
-/** Before and after everything that nobody uses was collected. */
+/** Objects and their buffers, before and after a full collection. Bytes. */
 export interface MemoryNote {
-  readonly before: Heap;
-  readonly after: Heap;
+  readonly before: number;
+  readonly after: number;
 }
 
 const directory = process.env[stampsVariable];
 
-function heap(): Heap {
-  const { heapSize, extraMemorySize } = heapStats();
-  return { objects: heapSize - extraMemorySize, buffers: extraMemorySize };
-}
-
 if (directory !== undefined)
   process.on("SIGUSR2", () => {
-    const before = heap();
+    const before = heapStats().heapSize;
     Bun.gc(true);
-    const note: MemoryNote = { before, after: heap() };
+    const note: MemoryNote = { before, after: heapStats().heapSize };
     const path = join(directory, `${process.pid}.json`);
     writeFileSync(`${path}.new`, JSON.stringify(note));
     renameSync(`${path}.new`, path);

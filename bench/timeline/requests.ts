@@ -29,7 +29,8 @@ export async function timeRequests(
   }
 }
 
-async function ask(
+/** Sends `count` requests, one after the other. */
+export async function ask(
   endpoint: string,
   { op, count, size }: { readonly op: "put" | "get"; readonly count: number; readonly size: number },
 ): Promise<readonly Request[]> {
