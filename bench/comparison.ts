@@ -12,7 +12,7 @@ import { residentBytes } from "../test/helpers/resident_memory.ts";
 import { run } from "../test/helpers/run.ts";
 import { startDongting } from "./peers/dongting.ts";
 import { type EtcdPeer, startEtcd } from "./peers/etcd.ts";
-import type { Peer, Work } from "./peers/peer.ts";
+import { type Measured, type Peer, withOwnSettings, type Work } from "./peers/peer.ts";
 
 /** A row: how much proa does in each round, and how much each peer does; in what is wanted, so that more is better, or less. */
 export interface Comparison {
@@ -31,6 +31,8 @@ interface Row extends Work {
   readonly options: string;
   /** Whether the time of one request counts, and not how many there are. */
   readonly isTime?: true;
+  /** Of a row under which memory is compared, too. */
+  readonly memoryGoals?: Comparison["goals"];
   readonly goals: Readonly<Record<string, number>>;
 }
 
@@ -54,6 +56,7 @@ const rows: readonly Row[] = [
     what: "puts, 2,000 in flight",
     ...{ op: "put", callers: 2000, connections: 1, options: "--in-flight 2000" },
     goals: { etcd: 15, Dongting: 3 },
+    memoryGoals: { etcd: 1.2 },
   },
   {
     what: "gets, 128 connections with one request each",
@@ -67,73 +70,80 @@ const rows: readonly Row[] = [
   },
 ];
 
-/** `dongting` is the directory with the classes of Dongting; null leaves it out. */
+/** `dongting` is the directory with the classes of Dongting, and `before` another build of proa; null leaves them out. */
 export async function compare(options: {
   readonly rounds: number;
   readonly seconds: number;
   readonly dongting: string | null;
+  readonly before: string | null;
 }): Promise<readonly Comparison[]> {
-  const { rounds, seconds, dongting } = options;
-  const cluster = await RealCluster.start(3);
-  const peers: Peer[] = [];
+  const { dongting, before } = options;
+  const proa = await startProa("proa", proaBinary());
+  const sides: Side[] = [proa];
   try {
+    if (before !== null) sides.push(await startProa("before", before));
     const etcd = await startEtcd();
-    peers.push(etcd);
-    if (dongting !== null) peers.push(await startDongting(dongting));
+    sides.push(etcd);
+    if (dongting !== null) sides.push(await startDongting(dongting));
     const found: Comparison[] = [];
-    for (const row of rows) {
-      found.push(await compareLoad(row, { cluster, peers, rounds, seconds }));
-      if (row.what === "puts, 2,000 in flight") found.push(await compareMemory(cluster, peers));
-    }
-    found.push(await compareWithEcho(cluster, { rounds, seconds }));
-    found.push(await compareCommands(cluster, etcd));
+    for (const row of rows) found.push(...(await compareLoad(row, sides, options)));
+    found.push(await compareWithEcho(proa.cluster, options));
+    found.push(await compareCommands(proa.cluster, etcd));
     return found;
   } finally {
-    for (const peer of peers) await peer.stop();
-    await cluster.stop();
+    for (const side of sides) await side.stop();
   }
 }
 
-async function compareLoad(
-  { what, options, isTime = false, goals, ...work }: Row,
-  {
-    cluster,
-    peers,
-    rounds,
-    seconds,
-  }: {
-    readonly cluster: RealCluster;
-    readonly peers: readonly Peer[];
-    readonly rounds: number;
-    readonly seconds: number;
-  },
-): Promise<Comparison> {
-  const proa: number[] = [];
-  const others = new Map<string, number[]>();
-  for (let round = 0; round <= rounds; round++) {
-    const args = ["bench", ...options.split(" "), "--duration", `${seconds}s`, "--warmup", "1s", "--json"];
-    const end = await cluster.proa(args);
-    if (end.stdout === "") throw new Error(`proa ${args.join(" ")}: ${end.stderr}`);
-    const { ops_per_s: perSecond, p50_us: micros } = JSON.parse(end.stdout) as BenchJson;
-    if (round > 0) proa.push(isTime ? micros : perSecond); // in the first, code is compiled
-    for (const { name, load } of peers) {
-      const measured = await load(work, seconds);
-      if (measured === null || round === 0) continue;
-      others.set(name, [...(others.get(name) ?? []), isTime ? measured.micros : measured.perSecond]);
-    }
-  }
-  return { what, unit: isTime ? "µs" : "/s", proa, peers: others, goals };
+/** A peer, or a build of proa, which needs the options of a row. */
+interface Side extends Omit<Peer, "load"> {
+  load(row: Row, seconds: number): Promise<Measured | null>;
 }
 
-async function compareMemory(cluster: RealCluster, peers: readonly Peer[]): Promise<Comparison> {
+async function startProa(name: string, program: string): Promise<Side & { readonly cluster: RealCluster }> {
+  const node = withOwnSettings(program);
+  const cluster = await RealCluster.start(3, [], { programs: { 1: node, 2: node, 3: node } });
   const pids = await Promise.all(cluster.ids.map((id) => cluster.pidOf(id)));
   return {
-    what: "memory of the largest node after these puts",
-    unit: "MB",
-    proa: [Math.max(...pids.map(residentBytes)) / 1e6],
-    peers: new Map(peers.map((peer) => [peer.name, [peer.residentBytes / 1e6]])),
-    goals: { etcd: 1.2 },
+    name,
+    cluster,
+    async load({ options }, seconds) {
+      const args = ["bench", ...options.split(" "), "--duration", `${seconds}s`, "--warmup", "1s", "--json"];
+      const end = await run(program, [...args, "-e", cluster.endpoints]);
+      if (end.stdout === "") throw new Error(`proa ${args.join(" ")}: ${end.stderr}`);
+      const { ops_per_s: perSecond, p50_us: micros } = JSON.parse(end.stdout) as BenchJson;
+      return { perSecond, micros };
+    },
+    get residentBytes() {
+      return Math.max(...pids.map(residentBytes));
+    },
+    stop: () => cluster.stop(),
   };
+}
+
+/** The row, and that of memory where it has one: read at the end of each turn, before a node gives any back. */
+async function compareLoad(
+  row: Row,
+  sides: readonly Side[],
+  { rounds, seconds }: { readonly rounds: number; readonly seconds: number },
+): Promise<readonly Comparison[]> {
+  const { what, isTime = false, goals, memoryGoals } = row;
+  const turns = new Map<string, readonly (Measured & { readonly megabytes: number })[]>();
+  for (let round = 0; round <= rounds; round++) {
+    for (const side of sides) {
+      const measured = await side.load(row, seconds);
+      if (measured === null || round === 0) continue; // in the first, code is compiled
+      turns.set(side.name, [...(turns.get(side.name) ?? []), { ...measured, megabytes: side.residentBytes / 1e6 }]);
+    }
+  }
+  const valuesOf = (field: keyof Measured | "megabytes"): Pick<Comparison, "proa" | "peers"> => {
+    const [own, ...peers] = [...turns].map(([name, all]) => [name, all.map((turn) => turn[field])] as const);
+    return { proa: own?.[1] ?? [], peers: new Map(peers) };
+  };
+  const speed: Comparison = { what, unit: isTime ? "µs" : "/s", ...valuesOf(isTime ? "micros" : "perSecond"), goals };
+  if (memoryGoals === undefined) return [speed];
+  const memory = "memory of the largest node under these puts";
+  return [speed, { what: memory, unit: "MB", ...valuesOf("megabytes"), goals: memoryGoals }];
 }
 
 async function compareWithEcho(

@@ -18,7 +18,7 @@ import { residentBytes } from "../test/helpers/resident_memory.ts";
 import type { Comparison } from "./comparison.ts";
 import { comparisonTable, headOf, loadNow, median, replaceTable, tableOf } from "./markdown.ts";
 import { buildLoader, type EtcdMeasured, loadWith, startEtcd } from "./peers/etcd.ts";
-import type { Work } from "./peers/peer.ts";
+import { withOwnSettings, type Work } from "./peers/peer.ts";
 import { processorMicros } from "./peers/processor_time.ts";
 
 /** Three nodes that speak the API of etcd. */
@@ -75,7 +75,9 @@ try {
 
 async function startProa(name: string, program: string, loader: string): Promise<Side> {
   const ports = await freePorts(3);
-  const programs = Object.fromEntries(ports.map((port, i) => [i + 1, ["env", `PROA_ETCD_PORT=${port}`, program]]));
+  const programs = Object.fromEntries(
+    ports.map((port, i) => [i + 1, ["env", `PROA_ETCD_PORT=${port}`, ...withOwnSettings(program)]]),
+  );
   const cluster = await RealCluster.start(3, [], { programs });
   const endpoints = ports.map((port) => `127.0.0.1:${port}`).join();
   return {
@@ -88,6 +90,8 @@ async function startProa(name: string, program: string, loader: string): Promise
 
 async function compare(chosen: readonly Row[]): Promise<void> {
   const comparisons: Comparison[] = [];
+  /** The most that a node of each side had at the end of a turn. */
+  const megabytes = sides.map(() => 0);
   const costs: (readonly string[])[] = [];
   for (const { what, goal, ...work } of chosen) {
     const speeds = sides.map((): number[] => []);
@@ -95,6 +99,7 @@ async function compare(chosen: readonly Row[]): Promise<void> {
     for (let round = 0; round <= rounds; round++) {
       for (const [place, side] of sides.entries()) {
         const { perSecond, cost } = await measure(side, work);
+        megabytes[place] = Math.max(megabytes[place] ?? 0, ...side.pids.map((pid) => residentBytes(pid) / 1e6));
         console.error(
           `${what}, ${side.name}: ${Math.round(perSecond)}/s, µs of the client ${cost.client.toFixed(0)}, of the nodes ${cost.nodes.toFixed(0)}`,
         );
@@ -108,8 +113,8 @@ async function compare(chosen: readonly Row[]): Promise<void> {
       taken.map((cost) => `${Math.round(median(cost.map(pick)))} µs`);
     costs.push([what, ...micros(({ client }) => client), ...micros(({ nodes }) => nodes)]);
   }
-  const megabytes = sides.map(({ pids }) => [Math.max(...pids.map(residentBytes)) / 1e6]);
-  comparisons.push(comparisonOf({ what: "memory of the largest node after that", unit: "MB", goal: 1 }, megabytes));
+  const peaks = megabytes.map((peak) => [peak]);
+  comparisons.push(comparisonOf({ what: "memory of the largest node, at most", unit: "MB", goal: 1 }, peaks));
   const head = headOf(`bun bench/etcd.ts --seconds ${seconds} --rounds ${rounds}`);
   const names = sides.map(({ name }) => name);
   const costHead = [

@@ -2,10 +2,11 @@
  * Measures every row of the tables in docs/benchmarks.md on the compiled executable, one after the other in one session,
  * and prints them as Markdown. With `--write` it replaces those in that file. About ten minutes.
  *
- *     bun bench/table.ts [--seconds 4] [--rounds 3] [--keys 1000000] [--only PART,PART] [--dongting CLASSES] [--write]
+ *     bun bench/table.ts [--seconds 4] [--rounds 3] [--keys 1000000] [--only PART,PART] [--dongting CLASSES] [--before PROGRAM] [--write]
  *
  * The parts are peers, throughput, overload, keys, failover and growth. The first loads other stores in turn with proa: etcd (Debian: etcd-server,
- * etcd-client, golang-go and golang-etcd-server-dev), and Dongting where the directory with its compiled classes is named.
+ * etcd-client, golang-go and golang-etcd-server-dev), and Dongting where the directory with its compiled classes is named. `--before` has
+ * another build of proa take part.
  */
 import { parseArgs } from "node:util";
 import type { BenchJson } from "../cli/commands/bench/report.ts";
@@ -23,6 +24,7 @@ const { values } = parseArgs({
     keys: { type: "string", default: "1000000" },
     only: { type: "string", default: "peers,throughput,overload,keys,failover,growth" },
     dongting: { type: "string" },
+    before: { type: "string" },
     write: { type: "boolean", default: false },
   },
 });
@@ -47,8 +49,8 @@ const rows: Row[] = [];
 let comparisons: readonly Comparison[] = [];
 const parts: Readonly<Record<string, () => Promise<void>>> = {
   peers: async () => {
-    const dongting = values.dongting ?? null;
-    comparisons = await compare({ rounds: Number(values.rounds), seconds, dongting });
+    const { dongting = null, before = null } = values;
+    comparisons = await compare({ rounds: Number(values.rounds), seconds, dongting, before });
   },
   throughput: measureThroughput,
   overload: measureOverload,

@@ -1,6 +1,7 @@
 /** What proa is compared with: other stores on this machine, loaded with their own clients. */
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
+import { settingsOfNodes } from "../../src/runtime/bun_settings.ts";
 import { residentBytes } from "../../test/helpers/resident_memory.ts";
 
 /** Requests of one kind: so many callers on so many connections, each with one request at a time. */
@@ -23,6 +24,11 @@ export interface Peer {
   /** Of the largest node. */
   readonly residentBytes: number;
   stop(): Promise<void>;
+}
+
+/** What starts a build of proa with the settings that it chooses for the runtime: clusters of tests hand down those of this one. */
+export function withOwnSettings(program: string): readonly string[] {
+  return ["env", ...Object.keys(settingsOfNodes).flatMap((name) => ["-u", name]), program];
 }
 
 /** The processes of the nodes of a peer. */
