@@ -5,8 +5,8 @@ import { Cluster } from "./harness.ts";
 const spareDelayMs = 5;
 
 /** Node 1 has just committed entry 2 with the first followers; the others answered after that. */
-function streaming({ voters = 3, seed = 1 } = {}) {
-  const cluster = new Cluster({ voters, seed, limits: { spareDelayMs, commitNewsMs: 20 } });
+function streaming({ voters = 3, seed = 1, commitNewsMs = 20 } = {}) {
+  const cluster = new Cluster({ voters, seed, limits: { spareDelayMs, commitNewsMs } });
   cluster.elect(1);
   cluster.run(30);
   write(cluster, "a");
@@ -34,12 +34,20 @@ test("entries that follow go to a quorum at once, and to the others in one messa
   const cluster = streaming({ voters: 5 });
   for (const text of "bcd") write(cluster, text);
   expect([committed(cluster), ends(cluster)]).toEqual([5, [5, 5, 5, 2, 2]]);
-  expect(committed(cluster, 2)).toBe(4); // no message was sent only to tell of a commit
   expect(cluster.raft(1).deadline).toBe(cluster.now + spareDelayMs);
   cluster.timeout(1);
   expect(cluster.pool.map(({ to }) => to)).toEqual([4, 5]);
   cluster.deliver();
   expect([committed(cluster, 5), ends(cluster)]).toEqual([5, [5, 5, 5, 5, 5]]);
+});
+
+test("while a batch waits, the needed follower still hears of each commit with the next entry", () => {
+  const cluster = streaming({ commitNewsMs: 2 });
+  for (const text of "bcde") {
+    cluster.advance(1);
+    write(cluster, text);
+    expect(committed(cluster, 2)).toBe(committed(cluster) - 1);
+  }
 });
 
 test("where the needed follower fails, one commit waits for the batch, and no later one", () => {
