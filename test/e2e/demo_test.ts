@@ -143,15 +143,15 @@ test("a taken port moves all nodes, and every command follows: env, and the logs
     expect((await demo.proa("demo logs")).status).toBe(5);
     const server = createServer();
     server.on("error", () => undefined); // somebody else has it: just as good
-    server.listen(5003, "127.0.0.1");
-    await until("the port is taken", async () => !(await portIsFree("127.0.0.1", 5003)));
+    server.listen(5004, "127.0.0.1"); // of a fourth node: those of three may belong to the killed nodes of other tests
+    await until("the port is taken", async () => !(await portIsFree("127.0.0.1", 5004)));
     try {
-      const up = await demo.proa("demo up");
+      const up = await demo.proa("demo up --nodes 4");
       expect(up.stdout).toMatch(/not the usual ports, because \d+ is taken/);
       expect((await demo.proa("kv put a 1")).status).toBe(0);
-      expect((await demo.status()).nodes.map(({ service }) => service)).not.toContain("127.0.0.1:5003");
+      expect((await demo.status()).nodes.map(({ service }) => service)).not.toContain("127.0.0.1:5004");
       const env = await demo.proa("demo env");
-      expect(env.stdout).toMatch(/^export PROA_ENDPOINTS='127\.0\.0\.1:\d+,127\.0\.0\.1:\d+,127\.0\.0\.1:\d+'\n$/);
+      expect(env.stdout).toMatch(/^export PROA_ENDPOINTS='(127\.0\.0\.1:\d+,){3}127\.0\.0\.1:\d+'\n$/);
       const fish = await demo.proa("demo env --shell fish");
       expect(fish.stdout).toBe(env.stdout.replace("export PROA_ENDPOINTS=", "set -gx PROA_ENDPOINTS "));
     } finally {

@@ -3,10 +3,20 @@ import { expect, test } from "bun:test";
 import { createSocket } from "node:dgram";
 import { once } from "node:events";
 import { createServer } from "node:net";
-import { firstReplicatePort, freePorts, planPorts, portIsFree, type PortPlan } from "../../src/local/ports.ts";
+import {
+  firstBusyPort,
+  firstReplicatePort,
+  freePorts,
+  planPorts,
+  portIsFree,
+  type PortPlan,
+} from "../../src/local/ports.ts";
+
+/** So many blocks are left to the demos of other tests, which come and go meanwhile. */
+const skipped = 47;
 
 test("a plan is a block of neighbours on loopback, and all of it is free", async () => {
-  const { servers } = await planPorts(3);
+  const { servers } = await planPorts(3, skipped);
   const first = servers[0]?.replicate.port ?? 0;
   expect((first - firstReplicatePort) % 10).toBe(0);
   expect(servers.map(({ id, replicate, service }) => [id, replicate.port, service.port])).toEqual([
@@ -36,15 +46,15 @@ test("free ports are drawn where no system takes the ports of outgoing connectio
 });
 
 test("one taken port moves the whole block, and is named", async () => {
-  const before = await planPorts(2);
+  const before = await planPorts(2, skipped);
   const taken = before.servers[1]?.service.port ?? 0;
   await whileListening(taken, async () => {
     expect(await portIsFree("127.0.0.1", taken)).toBe(false);
-    const after = await planPorts(2);
+    const after = await planPorts(2, skipped);
     expect(portsOf(after)).not.toContain(taken);
     expect(portsOf(after).filter((port) => portsOf(before).includes(port))).toEqual([]);
-    expect(after.taken).toBe(before.taken ?? taken);
-    const smaller = await planPorts(1);
+    expect(await firstBusyPort(before.servers)).toBe(taken);
+    const smaller = await planPorts(1, skipped);
     expect(smaller.servers[0]?.replicate.port).toBe(before.servers[0]?.replicate.port ?? 0); // its block is still free
   });
   expect(await portIsFree("127.0.0.1", taken)).toBe(true);
