@@ -1,6 +1,6 @@
 /**
  * Loads proa's port for clients of etcd and etcd itself in turn, with the same client: that of etcd, in Go. Prints the medians and their
- * ratios, and where the processor time of a call goes; with `--write` that replaces the table in docs/benchmarks.md.
+ * ratios, and where the processor time of a call goes; with `--write` that replaces the table in docs/reference/benchmarks.md.
  *
  *     bun bench/etcd.ts [--seconds 4] [--rounds 3] [--only TEXT] [--before PROGRAM] [--write]
  *

@@ -1,4 +1,4 @@
-/** What was measured, as tables in docs/benchmarks.md. */
+/** What was measured, as tables in docs/reference/benchmarks.md. */
 import { readFileSync, writeFileSync } from "node:fs";
 import { cpus, loadavg, release } from "node:os";
 import type { Comparison } from "./comparison.ts";
@@ -16,7 +16,7 @@ export function loadNow(): string {
 
 /** Puts `table` between the marks of that name. */
 export function replaceTable(name: string, table: string): void {
-  const path = "docs/benchmarks.md";
+  const path = "docs/reference/benchmarks.md";
   const [before, after] = [`<!-- ${name} -->\n`, `<!-- end of ${name} -->\n`] as const;
   const text = readFileSync(path, "utf8");
   const [from, to] = [text.indexOf(before) + before.length, text.indexOf(after)];

@@ -11,7 +11,7 @@ import { sleep } from "../src/lib/sleep.ts";
 
 const [rate = 50, pairs = 20] = process.argv.slice(2).map(Number);
 const sliceMs = 2000;
-/** How often Prometheus asks, as docs/metrics.md has it: every 5 s. */
+/** How often Prometheus asks, as docs/operating/monitoring.md has it: every 5 s. */
 const usualRate = 0.2;
 
 const state = { ends: false };

@@ -1,5 +1,5 @@
 /**
- * Measures every row of the tables in docs/benchmarks.md on the compiled executable, one after the other in one session,
+ * Measures every row of the tables in docs/reference/benchmarks.md on the compiled executable, one after the other in one session,
  * and prints them as Markdown. With `--write` it replaces those in that file. About ten minutes.
  *
  *     bun bench/table.ts [--seconds 4] [--rounds 3] [--keys 1000000] [--only PART,PART] [--dongting CLASSES] [--before PROGRAM] [--write]

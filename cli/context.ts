@@ -2,7 +2,7 @@
 import { Output, stdoutIsTerminal, wantsColor } from "./output/output.ts";
 import type { OutputMode } from "./output/output.ts";
 import type { Runtime } from "../src/runtime/runtime.ts";
-import type { TlsPaths } from "../src/tls/credentials.ts";
+import type { TlsPaths } from "../src/net/tls/credentials.ts";
 
 export type Environment = Readonly<Record<string, string | undefined>>;
 

@@ -1,4 +1,4 @@
-/** Writes docs/cli.md from the table of commands: `bun scripts/generate_cli_docs.ts`. A test compares the two. */
+/** Writes docs/reference/cli.md from the table of commands: `bun scripts/generate_cli_docs.ts`. A test compares the two. */
 import { writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
@@ -9,7 +9,7 @@ import { argumentRows, globalRows, groupSummaries, optionRows, usageLine } from 
 import type { Row } from "../cli/parser/help_layout.ts";
 
 /** Where the manual belongs. */
-export const manualPath = join(dirname(dirname(fileURLToPath(import.meta.url))), "docs", "cli.md");
+export const manualPath = join(dirname(dirname(fileURLToPath(import.meta.url))), "docs", "reference", "cli.md");
 
 /** The whole manual, as Markdown. */
 export function cliManual(): string {

@@ -1,6 +1,6 @@
 /**
  * proa as a library: {@link connect} is a client of a cluster, {@link startNode} makes this program one of its nodes. Both
- * run on Bun, Deno and Node.js, which has to be 22.13 or newer for a node. `docs/library.md` shows them at work.
+ * run on Bun, Deno and Node.js, which has to be 22.13 or newer for a node. `docs/guides/library.md` shows them at work.
  *
  * The tour of the folders: `client` is the library; `raft` is the protocol, pure and without I/O; `node` drives it through
  * the ports that `storage`, `transport` and `runtime` give a body; `kv` is the store that the log is applied to; `wire` is
@@ -15,7 +15,7 @@ import type { Logger } from "./lib/logger.ts";
 import { parseListenAddress, type ListenAddress } from "./local/listen_address.ts";
 import { formatHostPort, parseServers } from "./local/server_list.ts";
 import { currentRuntime } from "./runtime/current.ts";
-import type { NodeTlsSettings } from "./tls/node_tls.ts";
+import type { NodeTlsSettings } from "./net/tls/node_tls.ts";
 
 export * from "./connect.ts";
 export { jsonLogger, lineLogger, type LogFields, type Logger, type LogLevel } from "./lib/logger.ts";
@@ -80,7 +80,7 @@ export async function startNode(options: NodeOptions): Promise<NodeHandle> {
   const runtime = await currentRuntime();
   const [{ defaultLimits }, { startNode: start }, { default: packageFile }] = await Promise.all([
     import("./node/mod.ts"), // only a program that embeds a node loads one
-    import("./start_node.ts"),
+    import("./server/start_node.ts"),
     import("../package.json", { with: { type: "json" } }),
   ]);
   const { electionTimeoutMs = defaultLimits.electionTimeoutMs, heartbeatMs = defaultLimits.heartbeatMs } = options;

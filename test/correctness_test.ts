@@ -1,11 +1,11 @@
-/** docs/correctness.md explains every rule that the sources cite, and names tests and mutants for it that exist. */
+/** docs/internals/correctness.md explains every rule that the sources cite, and names tests and mutants for it that exist. */
 import { describe, expect, test } from "bun:test";
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { mutants } from "../scripts/mutants/list.ts";
 
 const root = join(import.meta.dirname, "..");
-const page = readFileSync(join(root, "docs", "correctness.md"), "utf8");
+const page = readFileSync(join(root, "docs", "internals", "correctness.md"), "utf8");
 
 /** How many rules there are of each kind. */
 const kinds = { P: 16, E: 8, L: 15, R: 8, M: 13, G: 3, T: 3, S: 7, C: 5, X: 5 };

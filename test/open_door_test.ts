@@ -7,7 +7,7 @@ import { lineLogger } from "../src/lib/logger.ts";
 import { freePorts } from "./helpers/free_port.ts";
 import { defaultLimits } from "../src/node/mod.ts";
 import { currentRuntime } from "../src/runtime/current.ts";
-import { startNode } from "../src/start_node.ts";
+import { startNode } from "../src/server/start_node.ts";
 import { inTempDirectory } from "./helpers/temp_directory.ts";
 
 for (const [host, hasKey, warns] of [

@@ -32,7 +32,7 @@ const tidy: Readonly<Record<string, string>> = {
     '/** The entry. */\nimport { bun } from "../src/runtime/bun.ts";\nimport { run } from "./main.ts";\nrun(bun);\n',
   "cli/main.ts":
     '/** Runs a command. */\nimport { node } from "../src/node/mod.ts";\nimport { parse } from "./parser/command_line.ts";\n' +
-    'import { serve } from "../src/api/server.ts";\nexport const run = (runtime: unknown) => [node, parse, serve, runtime];\n',
+    'import { serve } from "../src/service/server.ts";\nexport const run = (runtime: unknown) => [node, parse, serve, runtime];\n',
   "cli/parser/command_line.ts":
     '/** The parser. */\nimport { Command } from "commander";\nexport const parse = Command;\n',
   "src/lib/assert.ts": "/** Assertions. */\nexport const assert = 1;\n",
@@ -43,7 +43,7 @@ const tidy: Readonly<Record<string, string>> = {
     '/** The driver. */\nimport { raft } from "../raft/mod.ts";\nimport type { Storage } from "../storage/storage.ts";\n' +
     "export const node = (storage: Storage) => [raft, storage];\n",
   "src/storage/storage.ts": "/** The port. */\nexport type Storage = number;\n",
-  "src/api/server.ts":
+  "src/service/server.ts":
     '/** The server. */\nimport { createServer } from "node:http";\nexport const serve = createServer;\n',
   "src/runtime/bun.ts": "/** Bun. */\nexport const bun = Bun.version;\n",
   "test/raft/raft_test.ts":
@@ -72,7 +72,7 @@ const forbiddenLines: readonly (readonly [name: string, path: string, line: stri
   ["a lazy import crosses folders", "src/raft/raft.ts", 'const x = import("../node/mod.ts");', "may not use src/node"],
   ["a type is imported in place", "src/lib/assert.ts", 'type X = import("../raft/mod.ts").raft;', "may not name"],
   ["a computed import", "src/raft/raft.ts", "const x = import(name);", "not a package"],
-  ["src uses cli", "src/api/server.ts", 'import { run } from "../../cli/main.ts";', "may not import"],
+  ["src uses cli", "src/service/server.ts", 'import { run } from "../../cli/main.ts";', "may not import"],
   ["around mod.ts", "cli/main.ts", 'import { raft } from "../src/raft/raft.ts";', "import src/raft/mod.ts"],
   ["a type around mod.ts", "cli/main.ts", 'import type { R } from "../src/raft/raft.ts";', "import src/raft/mod.ts"],
   [
@@ -83,19 +83,24 @@ const forbiddenLines: readonly (readonly [name: string, path: string, line: stri
   ],
   ["a built-in in a pure folder", "src/raft/raft.ts", 'import { readFileSync } from "node:fs";', "built-in module"],
   ["another built-in in storage", "src/storage/storage.ts", 'import { Socket } from "node:net";', "built-in module"],
-  ["node:sqlite", "src/api/server.ts", 'import { DatabaseSync } from "node:sqlite";', "only src/runtime"],
-  ["a module of Bun", "src/api/server.ts", 'import { Database } from "bun:sqlite";', "not a package"],
-  ["an unknown package", "src/api/server.ts", 'import express from "express";', "not a package"],
+  ["node:sqlite", "src/service/server.ts", 'import { DatabaseSync } from "node:sqlite";', "only src/runtime"],
+  ["a module of Bun", "src/service/server.ts", 'import { Database } from "bun:sqlite";', "not a package"],
+  ["an unknown package", "src/service/server.ts", 'import express from "express";', "not a package"],
   ["commander elsewhere", "cli/main.ts", 'import { Command } from "commander";', "may import this package"],
   ["zod elsewhere", "src/raft/raft.ts", 'import { z } from "zod";', "may import this package"],
-  ["msgpack elsewhere", "src/api/server.ts", 'import { encode } from "@msgpack/msgpack";', "may import this package"],
+  [
+    "msgpack elsewhere",
+    "src/service/server.ts",
+    'import { encode } from "@msgpack/msgpack";',
+    "may import this package",
+  ],
   ["sorted-btree elsewhere", "src/raft/raft.ts", 'import BTree from "sorted-btree";', "may import this package"],
   ["no file extension", "src/raft/raft.ts", 'import { assert } from "../lib/assert";', "does not exist"],
   ["a package in a test", "test/raft/raft_test.ts", 'import { z } from "zod";', "a test imports only"],
   ["a hook in a test", "test/raft/raft_test.ts", 'import { beforeEach } from "bun:test";', "not beforeEach"],
-  ["Bun", "src/api/server.ts", "Bun.serve({});", "may name Bun"],
+  ["Bun", "src/service/server.ts", "Bun.serve({});", "may name Bun"],
   ["Deno", "cli/main.ts", "const x = typeof Deno;", "may name Deno"],
-  ["import.meta.main", "src/api/server.ts", "if (import.meta.main) serve();", "import.meta.main"],
+  ["import.meta.main", "src/service/server.ts", "if (import.meta.main) serve();", "import.meta.main"],
   ["Date.now", "src/raft/raft.ts", "const x = Date.now();", "Date.now"],
   ["new Date", "src/raft/raft.ts", "const x = new Date();", "new Date"],
   ["Date()", "src/raft/raft.ts", "const x = Date();", "Date()"],

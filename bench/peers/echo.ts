@@ -3,7 +3,7 @@
  * a get of 256 bytes has. `bun bench/peers/echo.ts PORT`
  */
 import { serveBun } from "../../src/runtime/bun_tcp.ts";
-import { ServerResponse } from "../../src/http/response.ts";
+import { ServerResponse } from "../../src/net/http/response.ts";
 import { ByteWriter } from "../../src/lib/byte_writer.ts";
 import { requestIdOf, writeResponseHeader } from "../../src/wire/mod.ts";
 

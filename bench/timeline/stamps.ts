@@ -5,10 +5,10 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { Store } from "../../src/kv/mod.ts";
-import { WebSocketStream } from "../../src/http/web_socket.ts";
+import { WebSocketStream } from "../../src/net/http/web_socket.ts";
 import { Snapshotter } from "../../src/node/snapshotter.ts";
 import { Turns } from "../../src/node/turns.ts";
-import { PatientStorage } from "../../src/storage/mod.ts";
+import { GroupCommitStorage } from "../../src/storage/mod.ts";
 import { Acceptor } from "../../src/transport/tcp/acceptor.ts";
 import { TcpTransport } from "../../src/transport/mod.ts";
 import { now, type Stamp, stampsVariable } from "./stamp.ts";
@@ -34,9 +34,9 @@ note("answer", WebSocketStream, "send");
 note("turn", Turns, "turn");
 note("message", Acceptor, "onData");
 note("send", TcpTransport, "send");
-note("disk", PatientStorage, "persist");
+note("disk", GroupCommitStorage, "persist");
 note("apply", Store, "applySlice");
-note("load", PatientStorage, "load");
+note("load", GroupCommitStorage, "load");
 note("restore", Snapshotter, "restore");
 
 if (directory !== undefined)

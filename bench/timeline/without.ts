@@ -1,7 +1,7 @@
 /** Loaded before a node by `bench/timeline.ts features`: takes away the features that its environment names. Such a node keeps no promise. */
-import { RequestCounts } from "../../src/api/metrics/request_counts.ts";
+import { RequestCounts } from "../../src/service/metrics/request_counts.ts";
 import { KeySpace } from "../../src/kv/key_space.ts";
-import { Durations } from "../../src/lib/durations.ts";
+import { Durations } from "../../src/lib/duration_histogram.ts";
 import { GroupMetrics } from "../../src/node/group_metrics.ts";
 import { HostedGroup } from "../../src/node/hosted_group.ts";
 import { RaftState } from "../../src/raft/state.ts";

@@ -3,7 +3,7 @@ import { demoServices, namedEndpoints } from "./endpoints.ts";
 import type { Context } from "../context.ts";
 import { isNamedSecure } from "../../src/client/endpoints.ts";
 import { demoDirectory, demoTlsPaths } from "../../src/local/paths.ts";
-import type { TlsPaths } from "../../src/tls/credentials.ts";
+import type { TlsPaths } from "../../src/net/tls/credentials.ts";
 
 const noFiles: TlsPaths = { ca: null, cert: null, key: null };
 
@@ -24,7 +24,7 @@ export async function secureRequests(context: Context): Promise<void> {
   if (paths === null) return;
   const [{ setProcessSecurity }, { ClientFiles }] = await Promise.all([
     import("../../src/client/security.ts"),
-    import("../../src/tls/client_files.ts"),
+    import("../../src/net/tls/client_files.ts"),
   ]);
   setProcessSecurity(new ClientFiles(paths));
 }

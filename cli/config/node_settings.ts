@@ -223,7 +223,7 @@ export const nodeSettings = {
     option: option(
       "file",
       pathText,
-      "the certificate of this node, as proa cert node makes it; makes both ports speak TLS, see docs/tls.md",
+      "the certificate of this node, as proa cert node makes it; makes both ports speak TLS, see docs/operating/tls.md",
     ),
     toml: (value) => value,
   }),
@@ -274,7 +274,7 @@ export const nodeSettings = {
     option: option(
       "names",
       hostNames,
-      "host names that browsers may use for this node besides those of the members: kv.example.org,…; see docs/http.md",
+      "host names that browsers may use for this node besides those of the members: kv.example.org,…; see docs/reference/http.md",
     ),
     toml: (names) => names.join(","),
   }),
@@ -310,7 +310,7 @@ export const nodeSettings = {
     option: option(
       "file",
       pathText,
-      "append a JSON line for each change of settings, users, members and leaders, and each refusal: see docs/users.md",
+      "append a JSON line for each change of settings, users, members and leaders, and each refusal: see docs/operating/users.md",
     ),
     toml: (value) => value,
   }),

@@ -13,8 +13,8 @@ import {
   WatchRequest,
   WatchResponse,
   writeMessage,
-} from "../../src/etcd/mod.ts";
-import { GrpcClient, type GrpcClientOptions, grpcCodes, GrpcError } from "../../src/http2/mod.ts";
+} from "../../src/protocols/etcd/mod.ts";
+import { GrpcClient, type GrpcClientOptions, grpcCodes, GrpcError } from "../../src/net/http2/mod.ts";
 import { ByteWriter } from "../../src/lib/byte_writer.ts";
 import { ProaError } from "../../src/lib/errors.ts";
 import { prefixEnd, successor } from "../../src/lib/key_order.ts";

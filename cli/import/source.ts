@@ -97,7 +97,7 @@ function isJsonForm(form: Form): form is JsonForm {
 const remedies: readonly (readonly [RegExp, string])[] = [
   [/^(?:put|get|del)[ \t]/, "proa kv batch runs such lines"],
   [/^"ClusterID" *:/, 'etcdctl get --prefix "" -w json writes what can be imported'],
-  [/^\d+\) |^\*\d+$|^SET /, "redis-cli --json writes what can be imported; see docs/moving.md"],
+  [/^\d+\) |^\*\d+$|^SET /, "redis-cli --json writes what can be imported; see docs/guides/importing.md"],
   [/^apiVersion:/, "kubectl get -o json writes what can be imported"],
   [/^</, "it is a page of a web server, perhaps with an error"],
 ];

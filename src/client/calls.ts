@@ -9,9 +9,9 @@ export interface ConnectOptions {
   readonly endpoints?: readonly string[];
   /** Speaks TLS with all nodes, and says with which certificates. Default: only where endpoints begin with `https://`. */
   readonly tls?: TlsFiles;
-  /** Where the cluster has users: a name and its password, or a token (docs/users.md). */
+  /** Where the cluster has users: a name and its password, or a token (docs/operating/users.md). */
   readonly credentials?: Credentials;
-  /** The space whose keys, leases and locks are meant (docs/spaces.md). Default: `default`. */
+  /** The space whose keys, leases and locks are meant (docs/operating/spaces.md). Default: `default`. */
   readonly space?: string;
   /** How long a call may take unless it says otherwise, in milliseconds. Default: 5000. */
   readonly timeoutMs?: number;

@@ -6,7 +6,7 @@
 import { ProaError } from "../lib/errors.ts";
 import { successor } from "../lib/key_order.ts";
 import { isSpaceName, spaceNameProblem } from "../lib/space_name.ts";
-import { ClientFiles } from "../tls/client_files.ts";
+import { ClientFiles } from "../net/tls/client_files.ts";
 import { leaseError, readGranted } from "../wire/mod.ts";
 import type { CommandResult, KeyRange, PutCommand } from "../wire/mod.ts";
 import type {
@@ -193,7 +193,7 @@ export class Client {
 
   /**
    * Waits for the lock `name`, in the order of arrival, and keeps it until it is released or lost: see {@link Lock},
-   * and docs/locks.md for what is promised. Rejects with WAIT_TIMEOUT when `timeoutMs` is over.
+   * and docs/guides/locks.md for what is promised. Rejects with WAIT_TIMEOUT when `timeoutMs` is over.
    */
   async lock(name: string, options: LockOptions = {}): Promise<Lock> {
     return takeLock(name, options, { client: this, clock: this.clock, closing: this.closing.signal });

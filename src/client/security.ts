@@ -3,7 +3,7 @@
  * a client of the library has its own.
  */
 import type { ProaError } from "../lib/errors.ts";
-import type { ClientMaterial } from "../tls/credentials.ts";
+import type { ClientMaterial } from "../net/tls/credentials.ts";
 
 export interface Security {
   /** What a connection to `endpoint` shows and trusts; null for plain HTTP. Rejects with a `ProaError` where files cannot be used. */

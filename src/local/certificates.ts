@@ -1,9 +1,9 @@
 /** The certificates of a local cluster that speaks TLS: made with its first start, and anew before they expire. */
 import { existsSync } from "node:fs";
 import { join } from "node:path";
-import { readSigner, writeAuthority, writeCertificate } from "../tls/authority_files.ts";
-import { factsOf, parseCertificate } from "../tls/inspect.ts";
-import { readPemFile } from "../tls/pem.ts";
+import { readSigner, writeAuthority, writeCertificate } from "../net/tls/authority_files.ts";
+import { factsOf, parseCertificate } from "../net/tls/inspect.ts";
+import { readPemFile } from "../net/tls/pem.ts";
 import type { Layout } from "./layout.ts";
 import type { ServerAddress } from "./server_list.ts";
 

@@ -9,7 +9,7 @@ import { assert } from "../lib/assert.ts";
 import { ProaError } from "../lib/errors.ts";
 import type { Runtime } from "../runtime/runtime.ts";
 import { type DirectoryLock, lockDirectory } from "../storage/mod.ts";
-import { ClientFiles } from "../tls/client_files.ts";
+import { ClientFiles } from "../net/tls/client_files.ts";
 import { type ClusterFile, etcdPorts, readClusterFile, writeClusterFile } from "./cluster_file.ts";
 import { readFaults } from "./fault_files.ts";
 import { Layout } from "./layout.ts";

@@ -1,6 +1,6 @@
 /** Where a user's local cluster keeps its state. Names paths only; creates nothing. */
 import { join } from "node:path";
-import type { TlsPaths } from "../tls/credentials.ts";
+import type { TlsPaths } from "../net/tls/credentials.ts";
 
 /** The variables of the process; XDG_STATE_HOME and HOME decide. */
 export type PathEnvironment = Readonly<Record<string, string | undefined>>;

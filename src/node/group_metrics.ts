@@ -1,5 +1,5 @@
 /** What a group counts and times for its operator. Plain numbers, read when `GET /metrics` asks; nothing here decides anything. */
-import { Durations } from "../lib/durations.ts";
+import { Durations } from "../lib/duration_histogram.ts";
 import { RingQueue } from "../lib/ring_queue.ts";
 import type { Index, Millis, NodeId, SoftState, Term } from "../raft/mod.ts";
 import type { Refusal, WriteOutcome } from "./outcomes.ts";

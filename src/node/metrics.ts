@@ -1,6 +1,6 @@
 /** What a node has counted and timed of one group, for `GET /metrics`; what describes its state is in status.ts. */
 import type { StateMachine, StoreMemory } from "../kv/mod.ts";
-import type { Durations } from "../lib/durations.ts";
+import type { Durations } from "../lib/duration_histogram.ts";
 import type { NodeId, RaftState } from "../raft/mod.ts";
 import type { Transport } from "../transport/mod.ts";
 import type { GroupLoad, GroupMetrics } from "./group_metrics.ts";

@@ -5,7 +5,7 @@
 import type { Rules } from "../auth/rules.ts";
 import type { EventLog } from "../events/mod.ts";
 import { type Happened } from "../events/mod.ts";
-import { Durations } from "../lib/durations.ts";
+import { Durations } from "../lib/duration_histogram.ts";
 import type { Spaces } from "../kv/mod.ts";
 import type { GroupId, Membership, NodeId, RaftState, Server } from "../raft/mod.ts";
 import type { Transport } from "../transport/mod.ts";
@@ -18,7 +18,7 @@ import { addressBook, type MembershipOutcome, type MembershipRequest } from "./m
 import type { TransferOutcome, WriteOutcome } from "./outcomes.ts";
 import type { ReadRequest } from "./read_queue.ts";
 import type { NodePorts } from "./ports.ts";
-import { Pulses } from "./pulses.ts";
+import { Pulses } from "./node_heartbeats.ts";
 import type { Consistency, GroupView, NodeService, OpenImage, WriteRequest } from "./service.ts";
 import { type NodeMetrics, nodeMetrics } from "./metrics.ts";
 import { SpaceKeeper } from "./space_keeper.ts";

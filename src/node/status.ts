@@ -49,7 +49,7 @@ export interface NodeStatus {
   readonly unreadable: string | null;
   /** What this build can read, and what the cluster has agreed to write: see src/wire/level.ts. */
   readonly level: { readonly known: number; readonly agreed: number };
-  /** Whether the replicate port believes everybody who reaches it from another machine: see docs/transports.md. */
+  /** Whether the replicate port believes everybody who reaches it from another machine: see docs/operating/transports.md. */
   readonly accepts_strangers: boolean;
   readonly servers: readonly Server[];
   /** Where this node serves the API of etcd, as `host:port`; null: nowhere. */

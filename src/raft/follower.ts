@@ -6,7 +6,7 @@ import { campaign } from "./election.ts";
 import { stepInstallSnapshot } from "./install_snapshot.ts";
 import type { AppendEntries, Heartbeat, InstallSnapshot } from "./message.ts";
 import { giveUpReads, sendReadIndex } from "./read_index.ts";
-import { followToRest } from "./rest.ts";
+import { followToRest } from "./quiescence.ts";
 import type { Follower } from "./roles.ts";
 import type { RaftState } from "./state.ts";
 

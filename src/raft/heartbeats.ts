@@ -3,7 +3,7 @@ import { committedInTerm } from "./commitment.ts";
 import type { Progress } from "./progress.ts";
 import { quorumValue } from "./quorum.ts";
 import { confirmReads } from "./read_index.ts";
-import { maybeRest, mayRest } from "./rest.ts";
+import { maybeRest, mayRest } from "./quiescence.ts";
 import type { Leader } from "./roles.ts";
 import type { RaftState } from "./state.ts";
 import type { Millis, NodeId } from "./types.ts";

@@ -1,6 +1,6 @@
 /**
  * Raft as built here. Sections (§) are the paper's. Rules that go beyond it are cited as P1, E4 or M13 (for durability, elections,
- * membership, …): docs/correctness.md explains each in a line and names its test. docs/architecture.md is the map of all folders.
+ * membership, …): docs/internals/correctness.md explains each in a line and names its test. docs/internals/architecture.md is the map of all folders.
  *
  * {@link Raft} is a value that inputs change: messages of peers (`step`), time (`tick`), proposals, reads, and the news
  * that writes are durable (`persisted`) or entries applied. It does nothing itself. `ready()` says what must happen: messages

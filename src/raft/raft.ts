@@ -39,7 +39,7 @@ import {
   leaderReason,
   tellRefusal,
 } from "./request_vote.ts";
-import { missLeader, wake, wakes } from "./rest.ts";
+import { missLeader, wake, wakes } from "./quiescence.ts";
 import { newFollower } from "./roles.ts";
 import { onSnapshotDamaged } from "./send_snapshot.ts";
 import { RaftState } from "./state.ts";

@@ -5,7 +5,7 @@ import { isVoter } from "./membership.ts";
 import type { AppendEntriesResponse, HeartbeatResponse, InstallSnapshotResponse } from "./message.ts";
 import { Progress } from "./progress.ts";
 import { confirmReads } from "./read_index.ts";
-import { maybeRest } from "./rest.ts";
+import { maybeRest } from "./quiescence.ts";
 import type { Leader } from "./roles.ts";
 import { onChunkAnswered, onSnapshotLook, sendSnapshot } from "./send_snapshot.ts";
 import { batchedUntil } from "./spare_followers.ts";

@@ -82,7 +82,7 @@ export class RaftState {
   busyAt: Millis = -Infinity;
   /** When this node last heard a leader, was one itself, or was started. */
   leaderlessFrom: Millis;
-  /** Whether this node sends and expects nothing, because nothing happens in its group: see src/raft/rest.ts. */
+  /** Whether this node sends and expects nothing, because nothing happens in its group: see src/raft/quiescence.ts. */
   rests = false;
   /** Makes the ids of this node's own ReadIndex requests, across roles, so that none is ever reused. */
   readRequest = 0;

@@ -1,9 +1,9 @@
 /** The TCP of Bun under the HTTP server. `Bun.serve` closes connections on which requests are sent ahead, and offers no way to bound them. */
-import { PlainClient } from "../http/client_connection.ts";
-import { serveHttp } from "../http/server.ts";
-import type { ByteStream, Listen, StreamReceiver } from "../http/stream.ts";
-import type { HttpServer, ServeOptions } from "../http/types.ts";
-import { stopTheProcess } from "../http/uncaught.ts";
+import { PlainClient } from "../net/http/client_connection.ts";
+import { serveHttp } from "../net/http/server.ts";
+import type { ByteStream, Listen, StreamReceiver } from "../net/http/stream.ts";
+import type { HttpServer, ServeOptions } from "../net/http/types.ts";
+import { stopTheProcess } from "../net/http/uncaught.ts";
 
 type BunSocket = Bun.Socket<BunStream>;
 

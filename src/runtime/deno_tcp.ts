@@ -1,8 +1,8 @@
 /** The TCP of Deno under the HTTP server. `Deno.serve` offers no way to close idle connections. */
-import { PlainClient } from "../http/client_connection.ts";
-import { serveHttp } from "../http/server.ts";
-import type { ByteStream, Listen, StreamReceiver } from "../http/stream.ts";
-import type { HttpServer, ServeOptions } from "../http/types.ts";
+import { PlainClient } from "../net/http/client_connection.ts";
+import { serveHttp } from "../net/http/server.ts";
+import type { ByteStream, Listen, StreamReceiver } from "../net/http/stream.ts";
+import type { HttpServer, ServeOptions } from "../net/http/types.ts";
 
 /** The part of Deno that is used here; Deno's own types are not installed. */
 interface DenoListen {

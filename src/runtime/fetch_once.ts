@@ -5,7 +5,7 @@
  */
 import type { IncomingMessage } from "node:http";
 import { onNode } from "./on_node.ts";
-import type { ClientMaterial } from "../tls/credentials.ts";
+import type { ClientMaterial } from "../net/tls/credentials.ts";
 
 export interface SingleRequest {
   readonly method: string;

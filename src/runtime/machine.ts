@@ -4,7 +4,7 @@ import { readdir, readFile, stat, statfs } from "node:fs/promises";
 import { hostname } from "node:os";
 import { join } from "node:path";
 import process from "node:process";
-import { descriptorsMax } from "../http/descriptors.ts";
+import { descriptorsMax } from "../net/http/descriptors.ts";
 import { fileSystemName } from "./file_system.ts";
 import type { Runtime } from "./runtime.ts";
 import { syncTime } from "./sync_time.ts";

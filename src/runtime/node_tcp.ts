@@ -1,9 +1,9 @@
 /** The TCP of Node.js under the HTTP server. `node:http` offers no way to bound the requests that are sent ahead. */
 import { createServer, type Socket } from "node:net";
-import { PlainClient } from "../http/client_connection.ts";
-import { serveHttp } from "../http/server.ts";
-import type { ByteStream, Listen, StreamReceiver } from "../http/stream.ts";
-import type { HttpServer, ServeOptions } from "../http/types.ts";
+import { PlainClient } from "../net/http/client_connection.ts";
+import { serveHttp } from "../net/http/server.ts";
+import type { ByteStream, Listen, StreamReceiver } from "../net/http/stream.ts";
+import type { HttpServer, ServeOptions } from "../net/http/types.ts";
 
 export function serveNode(options: ServeOptions): HttpServer {
   return serveHttp(options, listenNode);

@@ -3,7 +3,7 @@
  * refuses the ports that browsers refuse. The package is loaded with the first connection.
  */
 import type { WebSocket } from "ws";
-import type { ClientMaterial } from "../tls/credentials.ts";
+import type { ClientMaterial } from "../net/tls/credentials.ts";
 
 type Handler<E> = ((event: E) => void) | null;
 

@@ -1,6 +1,6 @@
 /** The port to the JavaScript runtime: what Bun, Deno and Node.js do differently, and nothing that they share. */
-import type { Listen } from "../http/stream.ts";
-import type { HttpServer, ServeOptions } from "../http/types.ts";
+import type { Listen } from "../net/http/stream.ts";
+import type { HttpServer, ServeOptions } from "../net/http/types.ts";
 import type { SocketFunctions } from "./unix_datagram.ts";
 
 /** How freely a node uses memory: what makes it fast under load, or as little as it can do with. */

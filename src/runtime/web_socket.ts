@@ -3,7 +3,7 @@
  * names one (`HTTP_PROXY`), unless it is told the socket to use; with TLS it takes no such word, and obeys `HTTPS_PROXY`.
  * Node.js has one of ours.
  */
-import type { ClientMaterial } from "../tls/credentials.ts";
+import type { ClientMaterial } from "../net/tls/credentials.ts";
 import { onNode } from "./on_node.ts";
 import { NodeWebSocket } from "./node_web_socket.ts";
 

@@ -8,7 +8,7 @@ export { MemoryStorage } from "./memory.ts";
 export { openFileBytes } from "./files.ts";
 export type { FileBytes } from "./files.ts";
 export { MemorySnapshots } from "./memory_snapshots.ts";
-export { PatientStorage } from "./patient_storage.ts";
+export { GroupCommitStorage } from "./group_commit.ts";
 export { replaceDirectory } from "./replaced_directory.ts";
 export { createRestoredDirectory, type RestoredGroup } from "./restored_directory.ts";
 export { DigestCheck, SavedSnapshot, SavedSnapshotEncoder, type SavedFacts } from "./saved_snapshot.ts";

@@ -1,8 +1,8 @@
 /** The dashboard as an answer over HTTP: one document that loads nothing, and may talk only to the nodes of its cluster. */
 import { promisify } from "node:util";
 import { gzip } from "node:zlib";
-import type { PageRequest } from "../api/mod.ts";
-import { ServerResponse } from "../http/response.ts";
+import type { PageRequest } from "../protocols/rest/page.ts";
+import { ServerResponse } from "../net/http/response.ts";
 import { bundle } from "./bundle.ts";
 
 /** Made when the first browser asks. */

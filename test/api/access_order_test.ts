@@ -1,9 +1,9 @@
 /** Rights that change while something is under way: what was allowed before counts for nothing after. */
 import { expect, test } from "bun:test";
-import { Access } from "../../src/api/access/access.ts";
-import { Caller } from "../../src/api/access/caller.ts";
-import { Gateway, type ServiceOutcome } from "../../src/api/leader/gateway.ts";
-import { defaultServiceLimits } from "../../src/api/limits.ts";
+import { Access } from "../../src/service/access/access.ts";
+import { Caller } from "../../src/service/access/caller.ts";
+import { Gateway, type ServiceOutcome } from "../../src/service/routing/gateway.ts";
+import { defaultServiceLimits } from "../../src/service/limits.ts";
 import { plainHttp } from "../../src/client/security.ts";
 import { ByteWriter } from "../../src/lib/byte_writer.ts";
 import { keyBytes, writeLevel, writePut, writeRules } from "../../src/wire/mod.ts";

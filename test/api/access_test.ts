@@ -1,11 +1,11 @@
 /**
- * The table in docs/users.md of who is let in: asked of a real node, for each method of each route that there is, and each kind of
+ * The table in docs/operating/users.md of who is let in: asked of a real node, for each method of each route that there is, and each kind of
  * frame. A new route appears by itself, and this test fails until the page has its row: run it with UPDATE=1.
  */
 import { readFileSync, writeFileSync } from "node:fs";
 import { expect, test } from "bun:test";
 import { writeToken } from "../../src/auth/tokens.ts";
-import { routes } from "../../src/api/routes.ts";
+import { routes } from "../../src/protocols/rest/routes.ts";
 import { ByteWriter } from "../../src/lib/byte_writer.ts";
 import {
   decodeError,
@@ -18,7 +18,7 @@ import {
 import { type ClusterNode, withCluster } from "./service_cluster.ts";
 import { basic, enableUsers } from "./users.ts";
 
-const page = new URL("../../docs/users.md", import.meta.url);
+const page = new URL("../../docs/operating/users.md", import.meta.url);
 const [begin, end] = ["<!-- Who is let in: test/api/access_test.ts -->\n\n", "\n<!-- end -->"];
 
 /** What is asked where a request without anything would be refused before its rights are looked at. */

@@ -1,6 +1,6 @@
 /** Requests that a page of a stranger may have made are refused, over HTTP and WebSocket, and all others served. */
 import { expect, test } from "bun:test";
-import { Admission } from "../../src/api/admission.ts";
+import { Admission } from "../../src/service/access/origin_check.ts";
 import { ProaError } from "../../src/lib/errors.ts";
 import { sendRaw } from "./raw_client.ts";
 import { withCluster } from "./service_cluster.ts";

@@ -1,8 +1,8 @@
 /** `GET /v1/events` on real nodes: what is kept, what happens, what was missed. */
 import { expect, test } from "bun:test";
 import { type ServerEvent, readServerEvents } from "../../src/client/http/server_events.ts";
-import { defaultServiceLimits } from "../../src/api/mod.ts";
-import { EventStreams } from "../../src/api/events/event_streams.ts";
+import { defaultServiceLimits } from "../../src/service/limits.ts";
+import { EventStreams } from "../../src/protocols/rest/events/event_streams.ts";
 import type { EventKind } from "../../src/events/mod.ts";
 import { isRecord } from "../../src/lib/json.ts";
 import { sampleOf } from "../events/samples.ts";

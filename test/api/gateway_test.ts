@@ -1,9 +1,9 @@
 /** The gateway alone, before real nodes on a clock that stands still: what is held, tried again, and told at the deadline. */
 import { expect, test } from "bun:test";
-import { Gateway } from "../../src/api/leader/gateway.ts";
-import type { ServiceOutcome, ServiceRequest } from "../../src/api/leader/gateway.ts";
-import { defaultServiceLimits } from "../../src/api/limits.ts";
-import type { ServiceLimits } from "../../src/api/limits.ts";
+import { Gateway } from "../../src/service/routing/gateway.ts";
+import type { ServiceOutcome, ServiceRequest } from "../../src/service/routing/gateway.ts";
+import { defaultServiceLimits } from "../../src/service/limits.ts";
+import type { ServiceLimits } from "../../src/service/limits.ts";
 import { ByteReader } from "../../src/lib/byte_reader.ts";
 import { ByteWriter } from "../../src/lib/byte_writer.ts";
 import type { ProaError } from "../../src/lib/errors.ts";

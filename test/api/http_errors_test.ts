@@ -8,14 +8,14 @@ import {
   statusOf,
   transferError,
   unknownError,
-} from "../../src/api/request/http_errors.ts";
+} from "../../src/protocols/rest/request/http_errors.ts";
 import { exitOfCode, ProaError } from "../../src/lib/errors.ts";
 import type { ErrorCode } from "../../src/lib/errors.ts";
 import type { RefusalReason } from "../../src/node/mod.ts";
 import { TestCluster } from "../node/cluster.ts";
 
 test("the statuses are those of the documentation", () => {
-  const text = readFileSync(new URL("../../docs/http.md", import.meta.url), "utf8");
+  const text = readFileSync(new URL("../../docs/reference/http.md", import.meta.url), "utf8");
   const documented = [...text.slice(text.indexOf("## Errors")).matchAll(/^\| (\d{3}) \| (.*) \|$/gm)].flatMap(
     ([, status, codes]) =>
       [...(codes ?? "").matchAll(/`([A-Z_]+)`/g)].map(([, code]) => [code, Number(status)] as const),

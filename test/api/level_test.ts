@@ -1,7 +1,7 @@
 /** How a cluster agrees to write what older builds cannot read. */
 import { describe, expect, test } from "bun:test";
 import { connect } from "../../src/connect.ts";
-import { ServerResponse } from "../../src/http/response.ts";
+import { ServerResponse } from "../../src/net/http/response.ts";
 import { levelKnown, levelOf } from "../../src/wire/mod.ts";
 import { errorOf, serve, until, withCluster } from "./service_cluster.ts";
 

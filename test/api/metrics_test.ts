@@ -1,10 +1,11 @@
 /** `GET /metrics`: what it says of writes, requests and peers, in both formats, with and without a leader. */
 import { expect, test } from "bun:test";
-import { createService, defaultServiceLimits } from "../../src/api/mod.ts";
-import { acceptedFormat } from "../../src/api/metrics/accepted_format.ts";
-import { exposition } from "../../src/api/metrics/exposition.ts";
-import { RequestCounts } from "../../src/api/metrics/request_counts.ts";
-import { toleratedFailures } from "../../src/api/metrics/tolerated_failures.ts";
+import { createService } from "../../src/server/service_port.ts";
+import { defaultServiceLimits } from "../../src/service/limits.ts";
+import { acceptedFormat } from "../../src/protocols/rest/accepted_format.ts";
+import { exposition } from "../../src/service/metrics/exposition.ts";
+import { RequestCounts } from "../../src/service/metrics/request_counts.ts";
+import { toleratedFailures } from "../../src/service/metrics/tolerated_failures.ts";
 import { ByteWriter } from "../../src/lib/byte_writer.ts";
 import { silentLogger } from "../../src/lib/logger.ts";
 import { systemClock } from "../../src/runtime/system_clock.ts";

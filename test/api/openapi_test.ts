@@ -1,9 +1,9 @@
 /** The OpenAPI document is what the routes do: each route is in it, each thing in it is seen in real answers, and nothing else is. */
 import { expect, test } from "bun:test";
-import { operationDocs } from "../../src/api/openapi/operations.ts";
-import { demoRoute } from "../../src/api/cluster/demo_routes.ts";
-import { faultRoute } from "../../src/api/cluster/fault_routes.ts";
-import { routes } from "../../src/api/routes.ts";
+import { operationDocs } from "../../src/protocols/rest/openapi/operations.ts";
+import { demoRoute } from "../../src/protocols/rest/cluster/demo_routes.ts";
+import { faultRoute } from "../../src/protocols/rest/cluster/fault_routes.ts";
+import { routes } from "../../src/protocols/rest/routes.ts";
 import { eventJson } from "../../src/events/mod.ts";
 import { samples } from "../events/samples.ts";
 import { isObject, type Schema } from "../helpers/json_schema.ts";
@@ -22,7 +22,7 @@ test("every route is described, and every description has its route", () => {
   );
   const missing = served.filter((operation) => !Object.hasOwn(operationDocs, operation));
   expect(
-    missing.map((operation) => `${operation} has no description: add one to src/api/openapi/operations.ts`),
+    missing.map((operation) => `${operation} has no description: add one to src/protocols/rest/openapi/operations.ts`),
   ).toEqual([]);
   expect(Object.keys(operationDocs).filter((operation) => !served.includes(operation))).toEqual([]);
 });

@@ -3,8 +3,10 @@
  * delivers by itself and can be partitioned. Time is real, elections are short.
  */
 import { tmpdir } from "node:os";
-import { createService, defaultServiceLimits } from "../../src/api/mod.ts";
-import type { Service, ServiceLimits, ServiceOptions } from "../../src/api/mod.ts";
+import { createService } from "../../src/server/service_port.ts";
+import { defaultServiceLimits } from "../../src/service/limits.ts";
+import type { Service, ServiceOptions } from "../../src/server/service_port.ts";
+import type { ServiceLimits } from "../../src/service/limits.ts";
 import { assert } from "../../src/lib/assert.ts";
 import { silentLogger } from "../../src/lib/logger.ts";
 import { seededRandom } from "../../src/lib/random.ts";

@@ -7,7 +7,7 @@ import {
   isFoldable,
   parseQuery,
   parseTarget,
-} from "../../src/api/request/target.ts";
+} from "../../src/protocols/rest/request/target.ts";
 
 test("a target is taken from the URL as it stands", () => {
   expect(parseTarget("http://h:1/v1/kv/a//b/../c%2F?x=1?&y=/")).toEqual({

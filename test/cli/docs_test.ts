@@ -1,11 +1,11 @@
-/** docs/cli.md says what the table of commands says, and the commands in the other pages are ones that it knows. */
+/** docs/reference/cli.md says what the table of commands says, and the commands in the other pages are ones that it knows. */
 import { expect, test } from "bun:test";
 import { readdirSync, readFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { cliManual, manualPath } from "../../scripts/generate_cli_docs.ts";
 import { commandProblem } from "../helpers/command_problem.ts";
 
-test("docs/cli.md is up to date; else: bun scripts/generate_cli_docs.ts", () => {
+test("docs/reference/cli.md is up to date; else: bun scripts/generate_cli_docs.ts", () => {
   expect(readFileSync(manualPath, "utf8") === cliManual()).toBe(true);
 });
 
@@ -27,7 +27,9 @@ function commandsOf(page: string): readonly string[] {
 
 test("every command in the README and the manual is one that proa takes", () => {
   const folder = dirname(manualPath);
-  const pages = readdirSync(folder).filter((name) => name.endsWith(".md") && name !== "cli.md");
+  const pages = readdirSync(folder, { recursive: true }).filter(
+    (name) => name.endsWith(".md") && !name.endsWith("cli.md"),
+  );
   const lines = [join("..", "README.md"), ...pages].flatMap((name) =>
     commandsOf(readFileSync(join(folder, name), "utf8")).map((line) => ({ name, line })),
   );

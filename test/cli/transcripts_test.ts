@@ -4,7 +4,7 @@ import { readFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { commands } from "../../cli/commands/index.ts";
-import { routes } from "../../src/api/routes.ts";
+import { routes } from "../../src/protocols/rest/routes.ts";
 import { stepsOf } from "../e2e/transcript.ts";
 
 const folder = join(dirname(dirname(fileURLToPath(import.meta.url))), "e2e");

@@ -11,7 +11,7 @@ import { until, withCluster } from "../api/service_cluster.ts";
 import type { ClusterNode, ServiceCluster } from "../api/service_cluster.ts";
 import { StubServer } from "../api/stub_server.ts";
 import type { Behaviour } from "../api/stub_server.ts";
-import type { ServerWebSocket } from "../../src/http/types.ts";
+import type { ServerWebSocket } from "../../src/net/http/types.ts";
 import type { RpcRequest } from "../../src/wire/mod.ts";
 
 const endpointOf = ({ service }: ClusterNode): string => `127.0.0.1:${service.port}`;

@@ -1,4 +1,4 @@
-/** Servers that are not ours: they answer as docs/http.md says, or hang, or cut the connection. */
+/** Servers that are not ours: they answer as docs/reference/http.md says, or hang, or cut the connection. */
 import { createServer as createHttpServer } from "node:http";
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { createServer as createTcpServer } from "node:net";

@@ -5,7 +5,7 @@ import { ByteWriter } from "../../src/lib/byte_writer.ts";
 import { ProaError } from "../../src/lib/errors.ts";
 import { CommandCursor, decodeOnce, writeResponseHeader, writeResult } from "../../src/wire/mod.ts";
 import type { ResultStatus, RpcRequest } from "../../src/wire/mod.ts";
-import type { ServerWebSocket } from "../../src/http/types.ts";
+import type { ServerWebSocket } from "../../src/net/http/types.ts";
 import { connect, UnknownOutcomeError } from "../../src/mod.ts";
 import type { Client } from "../../src/mod.ts";
 import { answerWith, StubServer } from "../api/stub_server.ts";

@@ -5,13 +5,13 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { metrics } from "../../src/api/metrics/table.ts";
+import { metrics } from "../../src/service/metrics/table.ts";
 import { commandProblem } from "../helpers/command_problem.ts";
 import { run } from "../helpers/run.ts";
 
 const pathOf = (path: string): string => fileURLToPath(new URL(`../../${path}`, import.meta.url));
 const rules = readFileSync(pathOf("deploy/prometheus/proa_rules.yml"), "utf8");
-const manual = readFileSync(pathOf("docs/metrics.md"), "utf8");
+const manual = readFileSync(pathOf("docs/operating/monitoring.md"), "utf8");
 const caseFiles = ["test/deploy/alerts.yml", "test/deploy/slow_alerts.yml"].map(pathOf);
 const cases = caseFiles.map((file) => readFileSync(file, "utf8")).join("\n");
 

@@ -1,11 +1,11 @@
-/** The table in docs/metrics.md is the table of metrics in the sources, and that one keeps the conventions of Prometheus. */
+/** The table in docs/operating/monitoring.md is the table of metrics in the sources, and that one keeps the conventions of Prometheus. */
 import { expect, test } from "bun:test";
 import { readFileSync } from "node:fs";
-import { metrics } from "../../src/api/metrics/table.ts";
+import { metrics } from "../../src/service/metrics/table.ts";
 
-const page = readFileSync(new URL("../../docs/metrics.md", import.meta.url), "utf8");
+const page = readFileSync(new URL("../../docs/operating/monitoring.md", import.meta.url), "utf8");
 
-test("docs/metrics.md lists every metric as the node describes it", () => {
+test("docs/operating/monitoring.md lists every metric as the node describes it", () => {
   const expected = metrics.map(
     ({ name, type, labels = [], help }) =>
       `| \`${name}\` | ${type} | ${labels.map((label) => `\`${label}\``).join(", ")} | ${help} |`,

@@ -66,8 +66,8 @@ test("an experiment that shows something else fails with exit 7", async () => {
   }
 }, 60_000);
 
-test("docs/lab.md lists all experiments", async () => {
-  const manual = readFileSync(new URL("../../docs/lab.md", import.meta.url), "utf8").replace(/ +/g, " ");
+test("docs/guides/lab.md lists all experiments", async () => {
+  const manual = readFileSync(new URL("../../docs/guides/lab.md", import.meta.url), "utf8").replace(/ +/g, " ");
   const rows = (await lab("ls", "--output", "jsonl")).stdout.trim().split("\n");
   expect(rows).toHaveLength(12);
   for (const row of rows) {

@@ -1,7 +1,7 @@
 /** What Prometheus gets from real nodes: every metric that there is, in a form that its own tool takes. */
 import { expect, test } from "bun:test";
 import { spawnSync } from "node:child_process";
-import { metrics } from "../../src/api/metrics/table.ts";
+import { metrics } from "../../src/service/metrics/table.ts";
 import { run } from "../helpers/run.ts";
 import { until } from "../helpers/until.ts";
 import { withCluster } from "./cluster.ts";

@@ -1,4 +1,4 @@
-/** A majority is lost with its disks: the commands of docs/snapshots.md, as they stand there, lead back to three nodes. */
+/** A majority is lost with its disks: the commands of docs/operating/backups.md, as they stand there, lead back to three nodes. */
 import { expect, test } from "bun:test";
 import { readFileSync, rmSync } from "node:fs";
 import { dirname, join } from "node:path";
@@ -10,7 +10,7 @@ import { type RealCluster, withCluster } from "./cluster.ts";
 import { Load, lostKeys } from "./load.ts";
 
 const binary = proaBinary();
-const page = join(dirname(dirname(dirname(fileURLToPath(import.meta.url)))), "docs", "snapshots.md");
+const page = join(dirname(dirname(dirname(fileURLToPath(import.meta.url)))), "docs", "operating", "backups.md");
 
 /** The lines of the page from the recovery on to the check of the new cluster. */
 function steps(): readonly string[] {

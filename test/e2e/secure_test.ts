@@ -10,7 +10,10 @@ import { inTempDirectory } from "../helpers/temp_directory.ts";
 import { withDemo } from "./local_demo.ts";
 
 const binary = proaBinary();
-const manual = readFileSync(join(dirname(dirname(dirname(fileURLToPath(import.meta.url)))), "docs", "tls.md"), "utf8");
+const manual = readFileSync(
+  join(dirname(dirname(dirname(fileURLToPath(import.meta.url)))), "docs", "operating", "tls.md"),
+  "utf8",
+);
 
 /** Ours, with the program that is tested, and without what would send it elsewhere. */
 function environment(): Record<string, string | undefined> {

@@ -20,9 +20,9 @@ import {
   UserGrantRoleRequest,
   UserListResponse,
   UserRevokeRoleRequest,
-} from "../../src/etcd/proto/auth_messages.ts";
-import { SnapshotRequest, SnapshotResponse } from "../../src/etcd/proto/cluster_messages.ts";
-import { WatchRequest, WatchResponse } from "../../src/etcd/proto/kv_messages.ts";
+} from "../../src/protocols/etcd/proto/auth_messages.ts";
+import { SnapshotRequest, SnapshotResponse } from "../../src/protocols/etcd/proto/cluster_messages.ts";
+import { WatchRequest, WatchResponse } from "../../src/protocols/etcd/proto/kv_messages.ts";
 import { bytes, EtcdClient, onEtcd, text, withEtcd } from "./etcd_cluster.ts";
 import { is, opGet, put, range, txn } from "./kv_calls.ts";
 

@@ -1,6 +1,6 @@
 /** How long calls wait for others before they go to the store. */
 import { expect, test } from "bun:test";
-import { Company } from "../../src/etcd/company.ts";
+import { Company } from "../../src/protocols/etcd/coalescer.ts";
 
 /** A clock that the test moves, and what left at which time. */
 class Scene {

@@ -1,10 +1,10 @@
 /** Nodes with the API of etcd, and a client that calls it as those of etcd do, for the tests in this folder. */
 import process from "node:process";
-import { type EtcdServer, startEtcdServer } from "../../src/etcd/mod.ts";
-import { decodeMessage, writeMessage } from "../../src/etcd/proto/binary.ts";
-import { DeleteRangeRequest, DeleteRangeResponse } from "../../src/etcd/proto/kv_messages.ts";
-import type { Fields, MessageOf, MessageType } from "../../src/etcd/proto/schema.ts";
-import { GrpcClient, type GrpcError, type OpenCall } from "../../src/http2/mod.ts";
+import { type EtcdServer, startEtcdServer } from "../../src/protocols/etcd/mod.ts";
+import { decodeMessage, writeMessage } from "../../src/protocols/etcd/proto/binary.ts";
+import { DeleteRangeRequest, DeleteRangeResponse } from "../../src/protocols/etcd/proto/kv_messages.ts";
+import type { Fields, MessageOf, MessageType } from "../../src/protocols/etcd/proto/schema.ts";
+import { GrpcClient, type GrpcError, type OpenCall } from "../../src/net/http2/mod.ts";
 import { ByteWriter } from "../../src/lib/byte_writer.ts";
 import { silentLogger } from "../../src/lib/logger.ts";
 import { listen, serve, ServiceCluster } from "../api/service_cluster.ts";

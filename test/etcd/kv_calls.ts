@@ -11,7 +11,7 @@ import {
   type RequestOp,
   TxnRequest,
   TxnResponse,
-} from "../../src/etcd/proto/kv_messages.ts";
+} from "../../src/protocols/etcd/proto/kv_messages.ts";
 import { bytes, type EtcdClient, type Request, text } from "./etcd_cluster.ts";
 
 const rangeTypes = [RangeRequest, RangeResponse] as const;

@@ -1,6 +1,6 @@
 /** Puts, ranges and deletes over the API of etcd. All of it holds for a real etcd, too: see REAL_ETCD_PORT in etcd_cluster.ts. */
 import { expect, test } from "bun:test";
-import { sortOrders, sortTargets } from "../../src/etcd/proto/kv_messages.ts";
+import { sortOrders, sortTargets } from "../../src/protocols/etcd/proto/kv_messages.ts";
 import { onEtcd, withEtcd } from "./etcd_cluster.ts";
 import { put, range, remove } from "./kv_calls.ts";
 

@@ -23,9 +23,9 @@ import {
   ResignResponse,
   UnlockRequest,
   UnlockResponse,
-} from "../../src/etcd/proto/cluster_messages.ts";
-import type { Id } from "../../src/etcd/proto/schema.ts";
-import { grpcCodes } from "../../src/http2/mod.ts";
+} from "../../src/protocols/etcd/proto/cluster_messages.ts";
+import type { Id } from "../../src/protocols/etcd/proto/schema.ts";
+import { grpcCodes } from "../../src/net/http2/mod.ts";
 import type { EtcdClient } from "./etcd_cluster.ts";
 import { bytes, onEtcd, text } from "./etcd_cluster.ts";
 import { put, range } from "./kv_calls.ts";

@@ -15,7 +15,7 @@ import {
   MoveLeaderResponse,
   StatusRequest,
   StatusResponse,
-} from "../../src/etcd/proto/cluster_messages.ts";
+} from "../../src/protocols/etcd/proto/cluster_messages.ts";
 import { type EtcdClient, onEtcd } from "./etcd_cluster.ts";
 import { put } from "./kv_calls.ts";
 

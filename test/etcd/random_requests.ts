@@ -12,8 +12,8 @@ import {
   type RequestOp,
   TxnRequest,
   TxnResponse,
-} from "../../src/etcd/proto/kv_messages.ts";
-import type { Fields, MessageType } from "../../src/etcd/proto/schema.ts";
+} from "../../src/protocols/etcd/proto/kv_messages.ts";
+import type { Fields, MessageType } from "../../src/protocols/etcd/proto/schema.ts";
 import { seededRandom } from "../../src/lib/random.ts";
 import { bytes } from "./etcd_cluster.ts";
 

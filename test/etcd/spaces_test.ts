@@ -1,13 +1,13 @@
 /** The spaces of a cluster over the API of etcd: a call names one in a header, at any node. */
 import { expect, test } from "bun:test";
-import { LeaseGrantRequest, LeaseGrantResponse } from "../../src/etcd/proto/cluster_messages.ts";
+import { LeaseGrantRequest, LeaseGrantResponse } from "../../src/protocols/etcd/proto/cluster_messages.ts";
 import {
   CompactionRequest,
   CompactionResponse,
   WatchRequest,
   WatchResponse,
-} from "../../src/etcd/proto/kv_messages.ts";
-import { grpcCodes } from "../../src/http2/mod.ts";
+} from "../../src/protocols/etcd/proto/kv_messages.ts";
+import { grpcCodes } from "../../src/net/http2/mod.ts";
 import { until } from "../api/service_cluster.ts";
 import { bytes, EtcdClient, text, withEtcd } from "./etcd_cluster.ts";
 import { opPut, put, range, txn } from "./kv_calls.ts";

@@ -1,10 +1,10 @@
 /** The port of etcd's API with TLS: clients show a certificate of the authority, over gRPC and JSON, or are refused. */
 import { expect, test } from "bun:test";
 import { plainHttp } from "../../src/client/security.ts";
-import { startEtcdServer } from "../../src/etcd/mod.ts";
-import { GrpcClient, grpcCodes, type GrpcError } from "../../src/http2/mod.ts";
+import { startEtcdServer } from "../../src/protocols/etcd/mod.ts";
+import { GrpcClient, grpcCodes, type GrpcError } from "../../src/net/http2/mod.ts";
 import { silentLogger } from "../../src/lib/logger.ts";
-import { listenWithTls } from "../../src/tls/listener.ts";
+import { listenWithTls } from "../../src/net/tls/listener.ts";
 import { listen, serve, withCluster } from "../api/service_cluster.ts";
 import { exchangeable, localNode, TestAuthority } from "../tls/certificates.ts";
 

@@ -6,7 +6,7 @@ import {
   type WatchCreateRequest,
   WatchRequest,
   WatchResponse,
-} from "../../src/etcd/proto/kv_messages.ts";
+} from "../../src/protocols/etcd/proto/kv_messages.ts";
 import { all, bytes, type EtcdClient, type EtcdStream, onEtcd, text, withEtcd } from "./etcd_cluster.ts";
 import { put, remove } from "./kv_calls.ts";
 import { until } from "../api/service_cluster.ts";

@@ -1,8 +1,8 @@
 /** What RFC 9112 and RFC 6455 ask of a server, byte for byte, and what happens to clients beyond the limit. */
-import { ServerResponse } from "../../src/http/response.ts";
+import { ServerResponse } from "../../src/net/http/response.ts";
 import { expect, test } from "bun:test";
 import { connect, type Socket } from "node:net";
-import type { ServeOptions } from "../../src/http/types.ts";
+import type { ServeOptions } from "../../src/net/http/types.ts";
 import { sendRaw } from "../api/raw_client.ts";
 import { serve, until, withCluster } from "../api/service_cluster.ts";
 

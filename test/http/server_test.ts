@@ -1,5 +1,5 @@
 /** The runtime's HTTP server below the routes: ports, broken HTTP, slow and stopped clients. */
-import { ServerResponse } from "../../src/http/response.ts";
+import { ServerResponse } from "../../src/net/http/response.ts";
 import { expect, test } from "bun:test";
 import { spawn } from "node:child_process";
 import { createServer } from "node:net";
@@ -7,7 +7,7 @@ import { fileURLToPath } from "node:url";
 import { assert } from "../../src/lib/assert.ts";
 import { ProaError } from "../../src/lib/errors.ts";
 import { seededRandom } from "../../src/lib/random.ts";
-import type { HttpServer, ServeOptions } from "../../src/http/types.ts";
+import type { HttpServer, ServeOptions } from "../../src/net/http/types.ts";
 import { expectFields } from "../api/expect_fields.ts";
 import { sendRaw } from "../api/raw_client.ts";
 import { errorOf, serve, until, withCluster } from "../api/service_cluster.ts";

@@ -1,7 +1,7 @@
 /** What one connection does with frames: windows, cancelled requests, and clients that break the rules. */
 import { expect, test } from "bun:test";
-import type { AnswerStream, Http2Handler } from "../../src/http2/types.ts";
-import { AnswerFrames } from "../../src/http2/answer_frames.ts";
+import type { AnswerStream, Http2Handler } from "../../src/net/http2/types.ts";
+import { AnswerFrames } from "../../src/net/http2/answer_frames.ts";
 import { until } from "../helpers/until.ts";
 import { FakeSocket } from "./fake_socket.ts";
 

@@ -1,10 +1,10 @@
 /** A connection without a network: what the server writes is taken apart into frames. */
-import { PlainClient } from "../../src/http/client_connection.ts";
-import type { ByteStream } from "../../src/http/stream.ts";
-import { type Http2Limits, Http2Connection } from "../../src/http2/connection.ts";
-import { FrameReader, frameTypes, preface, writeFrameHeader } from "../../src/http2/frames.ts";
-import { encodeHeaders } from "../../src/http2/hpack_encoder.ts";
-import type { Http2Handler } from "../../src/http2/types.ts";
+import { PlainClient } from "../../src/net/http/client_connection.ts";
+import type { ByteStream } from "../../src/net/http/stream.ts";
+import { type Http2Limits, Http2Connection } from "../../src/net/http2/connection.ts";
+import { FrameReader, frameTypes, preface, writeFrameHeader } from "../../src/net/http2/frames.ts";
+import { encodeHeaders } from "../../src/net/http2/hpack_encoder.ts";
+import type { Http2Handler } from "../../src/net/http2/types.ts";
 import { ByteWriter } from "../../src/lib/byte_writer.ts";
 
 export const limits: Http2Limits = {

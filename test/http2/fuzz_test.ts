@@ -1,10 +1,10 @@
 /** Broken frames of every kind, from a fixed seed: the server answers or ends the connection, keeps nothing, and throws nothing. */
 import { expect, test } from "bun:test";
-import { GrpcHandler } from "../../src/http2/mod.ts";
-import { encodeHeaders } from "../../src/http2/hpack_encoder.ts";
+import { GrpcHandler } from "../../src/net/http2/mod.ts";
+import { encodeHeaders } from "../../src/net/http2/hpack_encoder.ts";
 import { seededRandom } from "../../src/lib/random.ts";
 import { FakeSocket } from "./fake_socket.ts";
-import { frameTypes } from "../../src/http2/frames.ts";
+import { frameTypes } from "../../src/net/http2/frames.ts";
 
 const frames = Number(process.env["FUZZ_FRAMES"] ?? 10_000);
 const names = Object.keys(frameTypes) as (keyof typeof frameTypes)[];

@@ -1,7 +1,7 @@
 /** Calls with one message each way, however their client cuts it. */
 import { expect, test } from "bun:test";
-import { encodeHeaders } from "../../src/http2/hpack_encoder.ts";
-import { GrpcHandler } from "../../src/http2/mod.ts";
+import { encodeHeaders } from "../../src/net/http2/hpack_encoder.ts";
+import { GrpcHandler } from "../../src/net/http2/mod.ts";
 import { FakeSocket } from "./fake_socket.ts";
 
 const headers = encodeHeaders([

@@ -1,7 +1,7 @@
 /** Header blocks: the examples of RFC 7541, and what no encoder could have written. */
 import { expect, test } from "bun:test";
-import { HpackDecoder } from "../../src/http2/hpack_decoder.ts";
-import { encodeHeaders } from "../../src/http2/hpack_encoder.ts";
+import { HpackDecoder } from "../../src/net/http2/hpack_decoder.ts";
+import { encodeHeaders } from "../../src/net/http2/hpack_encoder.ts";
 
 const bytes = (hex: string): Uint8Array => new Uint8Array(Buffer.from(hex.replaceAll(" ", ""), "hex"));
 const decoder = (tableBytes = 4096, listBytes = 4096): HpackDecoder =>

@@ -1,6 +1,6 @@
 /** Durations in the buckets of a Prometheus histogram: exact at the bounds, and nothing lost beyond them. */
 import { expect, test } from "bun:test";
-import { durationBounds, Durations } from "../../src/lib/durations.ts";
+import { durationBounds, Durations } from "../../src/lib/duration_histogram.ts";
 
 test("the bounds double, from 125 µs to 8 s", () => {
   expect(durationBounds.slice(0, 5)).toEqual([0.000125, 0.00025, 0.0005, 0.001, 0.002]);

@@ -7,8 +7,8 @@ import {
   LeaseRevokeResponse,
   LockRequest,
   LockResponse,
-} from "../../src/etcd/proto/cluster_messages.ts";
-import { PutRequest, PutResponse, WatchRequest, WatchResponse } from "../../src/etcd/proto/kv_messages.ts";
+} from "../../src/protocols/etcd/proto/cluster_messages.ts";
+import { PutRequest, PutResponse, WatchRequest, WatchResponse } from "../../src/protocols/etcd/proto/kv_messages.ts";
 import { bytes, EtcdClient, text } from "../etcd/etcd_cluster.ts";
 import { freePort } from "../helpers/free_port.ts";
 import { until } from "../helpers/until.ts";

@@ -2,8 +2,8 @@
 import { spawn, spawnSync } from "node:child_process";
 import process from "node:process";
 import { expect, test } from "bun:test";
-import { LeaseGrantRequest, LeaseGrantResponse } from "../../src/etcd/proto/cluster_messages.ts";
-import { jsonOfMessage } from "../../src/etcd/proto/json.ts";
+import { LeaseGrantRequest, LeaseGrantResponse } from "../../src/protocols/etcd/proto/cluster_messages.ts";
+import { jsonOfMessage } from "../../src/protocols/etcd/proto/json.ts";
 import { EtcdClient, withEtcd } from "../etcd/etcd_cluster.ts";
 import { type RandomCall, RandomRequests } from "../etcd/random_requests.ts";
 import { freePorts } from "../helpers/free_port.ts";

@@ -1,18 +1,18 @@
 /** Storage that goes on while its disk syncs, for tests: each write is synced apart, however small. */
 import { mkdirSync } from "node:fs";
 import type { EntryId, GroupId, LogReader, Membership, Persist, Restored } from "../../src/raft/mod.ts";
-import { type NewGroup, PatientStorage, type Storage, type StoredGroups } from "../../src/storage/mod.ts";
+import { type NewGroup, GroupCommitStorage, type Storage, type StoredGroups } from "../../src/storage/mod.ts";
 import type { World } from "./conformance.ts";
 import { copyDirectory, openStorage, worldOf } from "./sqlite_world.ts";
 
-export function openPatient(directory: string, quickBytesMax = -1): PatientStorage {
+export function openPatient(directory: string, quickBytesMax = -1): GroupCommitStorage {
   mkdirSync(directory, { recursive: true });
-  return new PatientStorage(openStorage(directory), directory, { quickBytesMax });
+  return new GroupCommitStorage(openStorage(directory), directory, { quickBytesMax });
 }
 
 /** Confirms before it returns, so that the conformance suite, which has no turns, sees what becomes of each write. */
 class Flushed implements Storage {
-  private readonly patient: PatientStorage;
+  private readonly patient: GroupCommitStorage;
 
   constructor(directory: string) {
     this.patient = openPatient(directory);

@@ -3,7 +3,7 @@ import { mkdirSync, readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { seededRandom, type Random } from "../../src/lib/random.ts";
 import type { Entry, Index } from "../../src/raft/mod.ts";
-import { PatientStorage, type Storage } from "../../src/storage/mod.ts";
+import { GroupCommitStorage, type Storage } from "../../src/storage/mod.ts";
 import { inTempDirectory } from "../helpers/temp_directory.ts";
 import { cutPower } from "./power_cut.ts";
 import { copyDirectory, flipBit, openStorage, walName } from "./sqlite_world.ts";
@@ -87,7 +87,7 @@ function tormented(
     const { storage, writer } = machine.open(unacknowledged);
     for (let count = random.integer(0, 3); count > 0; count--) {
       machine.log = machine.write(writer);
-      if (storage instanceof PatientStorage) storage.flush();
+      if (storage instanceof GroupCommitStorage) storage.flush();
     }
     machine.cutAfter(() => {
       unacknowledged = machine.write(writer);

@@ -28,23 +28,29 @@ const reaches: Readonly<Record<string, Reach>> = {
     builtins: ["node:net", "node:dns", "node:crypto", "node:fs"],
   },
   faults: { uses: ["lib"], types: ["raft", "transport", "client", "wire"], builtins: [] },
-  api: {
-    uses: ["auth", "events", "http", "node", "wire", "lib", "client"],
+  service: {
+    uses: ["auth", "events", "http", "node", "wire", "lib", "client", "rest"],
     types: ["raft", "runtime"],
     builtins: null,
   },
+  rest: {
+    uses: ["service", "auth", "events", "http", "node", "wire", "lib", "client"],
+    types: ["raft", "runtime"],
+    builtins: null,
+  },
+  rpc: { uses: ["service", "rest", "auth", "http", "wire", "lib"], types: ["node", "raft"], builtins: [] },
   client: { uses: ["wire", "lib", "tls"], types: [], builtins: null },
   http: { uses: ["lib"], types: [], builtins: null },
   runtime: { uses: ["http", "lib"], types: ["node", "tls"], builtins: null },
   http2: { uses: ["http", "lib"], types: [], builtins: ["node:net", "node:tls"] },
   etcd: {
-    uses: ["http2", "http", "api", "wire", "lib"],
+    uses: ["http2", "http", "service", "rest", "wire", "lib"],
     types: ["node", "raft", "runtime"],
     builtins: ["node:crypto"],
   },
   tls: { uses: ["http", "lib"], types: [], builtins: null },
   local: { uses: ["client", "storage", "wire", "lib", "tls"], types: ["runtime", "faults"], builtins: null },
-  ui: { uses: ["http"], types: ["api", "events"], builtins: ["node:util", "node:zlib"] },
+  ui: { uses: ["http"], types: ["rest", "events"], builtins: ["node:util", "node:zlib"] },
   sim: { uses: ["events", "node", "raft", "kv", "wire", "storage", "transport", "lib"], types: [], builtins: [] },
 };
 
@@ -58,18 +64,18 @@ const exceptions: readonly { readonly from: RegExp; readonly to: RegExp; readonl
     because: "a socket that no proxy sees is opened differently on Deno",
   },
   {
-    from: /^src\/(client\/http\/exchange|api\/leader\/forwarding)\.ts$/,
+    from: /^src\/(client\/http\/exchange|service\/routing\/forwarding)\.ts$/,
     to: /^src\/runtime\/fetch_once\.ts$/,
     because: "Deno's fetch sends a request twice",
   },
   { from: /^src\/node\//, to: /^src\/storage\/snapshots\.ts$/, because: "a snapshot's name is part of the port" },
   {
-    from: /^src\/api\/cluster\/snapshot_streams\.ts$/,
+    from: /^src\/service\/cluster\/snapshot_streams\.ts$/,
     to: /^src\/storage\/saved_snapshot\.ts$/,
     because: "what a node hands out has the form of the files that are restored from",
   },
   {
-    from: /^src\/etcd\/maintenance_service\.ts$/,
+    from: /^src\/protocols\/etcd\/maintenance_service\.ts$/,
     to: /^src\/storage\/padded_snapshot\.ts$/,
     because: "what etcdctl saves is restored from, too",
   },
@@ -82,8 +88,8 @@ const packages: readonly { readonly name: string; readonly in: RegExp }[] = [
   { name: "commander", in: /^cli\/parser\/command_line\.ts$/ },
   { name: "@commander-js/extra-typings", in: /^cli\/parser\/command_line\.ts$/ },
   { name: "@msgpack/msgpack", in: /^src\/wire\/msgpack\.ts$/ },
-  { name: "@peculiar/x509", in: /^src\/tls\/issue\.ts$/ },
-  { name: "reflect-metadata", in: /^src\/tls\/issue\.ts$/ },
+  { name: "@peculiar/x509", in: /^src\/net\/tls\/issue\.ts$/ },
+  { name: "reflect-metadata", in: /^src\/net\/tls\/issue\.ts$/ },
   { name: "csv-parse", in: /^cli\/import\// },
   { name: "smol-toml", in: /^cli\/config\// },
   { name: "sorted-btree", in: /^src\/kv\// },
@@ -91,7 +97,7 @@ const packages: readonly { readonly name: string; readonly in: RegExp }[] = [
   { name: "preact", in: /^src\/ui\/page\// },
   { name: "@preact/signals", in: /^src\/ui\/page\// },
   { name: "uplot", in: /^src\/ui\/page\// },
-  { name: "zod", in: /^(cli|src\/api)\/|^src\/node\/(options|config)\.ts$/ },
+  { name: "zod", in: /^(cli|src\/service|src\/protocols\/rest)\/|^src\/node\/(options|config)\.ts$/ },
 ];
 
 const testNames = new Set(["describe", "expect", "test"]);
@@ -157,7 +163,7 @@ function problemOfOurs(project: Project, from: string, target: string, isType: b
       : "only cli/bun.ts and cli/deno.ts choose a runtime";
   }
   if (fromFolder === toFolder && from.startsWith("src/")) return problemOfEntry(project, from, target);
-  const isWhole = /^src\/[^/]+$/.test(from); // puts the parts together: what a program that embeds proa starts with
+  const isWhole = /^src\/([^/]+$|server\/)/.test(from); // puts the parts together: what a program that embeds proa starts with
   if (from.startsWith("src/") && !isWhole) {
     const reach = reaches[fromFolder ?? ""];
     if (reach === undefined) return "the tables of this test do not know this folder";
@@ -179,8 +185,8 @@ function problemOfEntry(project: Project, from: string, target: string): string 
   return null;
 }
 
-/** `raft` for `src/raft/log.ts`; null outside of the folders of src. */
+/** `raft` for `src/raft/log.ts`, `http` for `src/net/http/head.ts`; null outside of the folders of src. */
 function folderOf(path: string): string | null {
-  const [top, folder, file] = path.split("/");
+  const [top, folder, file] = path.replace(/^src\/(net|protocols)\/(?=.*\/)/, "src/").split("/");
   return top === "src" && folder !== undefined && file !== undefined ? folder : null;
 }

@@ -2,7 +2,7 @@
 import { posix } from "node:path";
 import type { Project, Violation } from "./project.ts";
 
-const pages = /^(README\.md|docs\/[^/]+\.md)$/;
+const pages = /^(README\.md|docs\/.+\.md)$/;
 /** Paths from the root; what stands before them shows that they are no part of an address or of another path. */
 const fromRoot = /(?<![\w./-])(?:src|cli|test|scripts|bench|docs)\/[\w./-]*\w/g;
 /** Links of Markdown, without their anchors; relative to the page. */

@@ -1,6 +1,6 @@
 /** Certificates for tests: an authority, what it signs, and one that a stranger has signed. Made once for each test file. */
-import type { TlsCredentials, TlsMaterial } from "../../src/tls/credentials.ts";
-import { issueCertificate, makeAuthority, type KeyPair, type Subject } from "../../src/tls/issue.ts";
+import type { TlsCredentials, TlsMaterial } from "../../src/net/tls/credentials.ts";
+import { issueCertificate, makeAuthority, type KeyPair, type Subject } from "../../src/net/tls/issue.ts";
 
 const dayMs = 24 * 3600_000;
 

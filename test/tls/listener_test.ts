@@ -3,12 +3,12 @@ import { expect, test } from "bun:test";
 import { request } from "node:https";
 import { connect as connectPlain } from "node:net";
 import { connect, type ConnectionOptions, type TLSSocket } from "node:tls";
-import type { ClientConnection } from "../../src/http/client_connection.ts";
-import { ServerResponse } from "../../src/http/response.ts";
-import type { HttpServer } from "../../src/http/types.ts";
+import type { ClientConnection } from "../../src/net/http/client_connection.ts";
+import { ServerResponse } from "../../src/net/http/response.ts";
+import type { HttpServer } from "../../src/net/http/types.ts";
 import { silentLogger } from "../../src/lib/logger.ts";
 import { currentRuntime } from "../../src/runtime/current.ts";
-import { listenWithTls } from "../../src/tls/listener.ts";
+import { listenWithTls } from "../../src/net/tls/listener.ts";
 import { exchangeable, localNode, TestAuthority } from "./certificates.ts";
 
 const authority = await TestAuthority.make();

@@ -2,8 +2,8 @@
 import { describe, expect, test } from "bun:test";
 import { connect } from "node:tls";
 import type { Logger } from "../../src/lib/logger.ts";
-import { PeerTls } from "../../src/tls/peer_tls.ts";
-import type { TlsMaterial } from "../../src/tls/credentials.ts";
+import { PeerTls } from "../../src/net/tls/peer_tls.ts";
+import type { TlsMaterial } from "../../src/net/tls/credentials.ts";
 import type { TcpTransport } from "../../src/transport/mod.ts";
 import { freePort } from "../helpers/free_port.ts";
 import { collect, transportConformance } from "../transport/conformance.ts";

@@ -5,10 +5,10 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { ProaError } from "../../src/lib/errors.ts";
-import { checkMaterial } from "../../src/tls/checks.ts";
-import type { TlsMaterial } from "../../src/tls/credentials.ts";
-import { completePaths, readMaterial } from "../../src/tls/files.ts";
-import { readPemFile } from "../../src/tls/pem.ts";
+import { checkMaterial } from "../../src/net/tls/checks.ts";
+import type { TlsMaterial } from "../../src/net/tls/credentials.ts";
+import { completePaths, readMaterial } from "../../src/net/tls/files.ts";
+import { readPemFile } from "../../src/net/tls/pem.ts";
 import { days, localNode, TestAuthority } from "./certificates.ts";
 
 const authority = await TestAuthority.make();

@@ -4,7 +4,7 @@ import { assert } from "../../src/lib/assert.ts";
 import { silentLogger, type Logger } from "../../src/lib/logger.ts";
 import type { NodeId } from "../../src/raft/mod.ts";
 import { defaultTcpLimits, TcpTransport, type ClusterKey, type TcpLimits } from "../../src/transport/mod.ts";
-import type { PeerTls } from "../../src/tls/peer_tls.ts";
+import type { PeerTls } from "../../src/net/tls/peer_tls.ts";
 import { freePort } from "../helpers/free_port.ts";
 import { clusterId } from "../wire/sample_messages.ts";
 

@@ -15,7 +15,7 @@ const bench = command({
     "each wait for an answer before they ask again; with --rate requests begin at that rate, whether the earlier ones are answered or not (open loop), and each is timed from the moment at which it " +
     "should have been sent. Keys are written below bench/: remove them with proa kv del --prefix bench/. With --local a cluster is started for this run alone, fsync on, in a directory for temporary files " +
     "(TMPDIR decides which), and removed afterwards. With --loss the nodes speak through relays on this machine: a datagram that is lost is gone; TCP repeats what is lost and holds back what follows it, for as long as Linux " +
-    "would where round trips are short (docs/transports.md). --check exits with 7 when the answers contradict each other. With --timeout the run ends at that time at the latest.",
+    "would where round trips are short (docs/operating/transports.md). --check exits with 7 when the answers contradict each other. With --timeout the run ends at that time at the latest.",
   args: {},
   options: {
     op: optionOr("op", choice("put", "get", "mixed"), "put", "put, get, or mixed: as many of one as of the other"),

@@ -73,7 +73,7 @@ const node = command({
 const client = command({
   path: ["cert", "client"],
   summary: "Make a certificate for a client",
-  description: "Its common name is the name of the user, where the cluster has users: see docs/users.md.",
+  description: "Its common name is the name of the user, where the cluster has users: see docs/operating/users.md.",
   args: { name: required(text, "the user or program that shows it") },
   options: signing,
   examples: [

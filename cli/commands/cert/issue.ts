@@ -9,7 +9,7 @@ import {
   writeCertificate,
   type IssuePlan,
   type WrittenPair,
-} from "../../../src/tls/authority_files.ts";
+} from "../../../src/net/tls/authority_files.ts";
 
 interface AuthorityOptions {
   readonly dir: string;

@@ -6,12 +6,12 @@ import type { Context } from "../../context.ts";
 import { isEndpoint, readEndpoint } from "../../../src/client/endpoints.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
 import { hasCode } from "../../../src/lib/system_errors.ts";
-import { checkMaterial } from "../../../src/tls/checks.ts";
-import { certificateOf } from "../../../src/tls/explain.ts";
-import { completePaths, readMaterial } from "../../../src/tls/files.ts";
-import { factsOf, parseCertificate, type CertificateFacts } from "../../../src/tls/inspect.ts";
-import { instantText } from "../../../src/tls/instant.ts";
-import { readPemFile, tlsError } from "../../../src/tls/pem.ts";
+import { checkMaterial } from "../../../src/net/tls/checks.ts";
+import { certificateOf } from "../../../src/net/tls/explain.ts";
+import { completePaths, readMaterial } from "../../../src/net/tls/files.ts";
+import { factsOf, parseCertificate, type CertificateFacts } from "../../../src/net/tls/inspect.ts";
+import { instantText } from "../../../src/net/tls/instant.ts";
+import { readPemFile, tlsError } from "../../../src/net/tls/pem.ts";
 
 interface ShowOptions {
   readonly dir: string;

@@ -35,7 +35,7 @@ const events = command({
   summary: "Show what all nodes did: elections, votes, entries, faults",
   description:
     "One timeline of all nodes, in which no effect stands before its cause, whatever their clocks say. Nodes keep some thousands of events since their start. " +
-    "KINDS are topics (election, log, members, peers, faults, node) or single kinds, which docs/events.md lists.",
+    "KINDS are topics (election, log, members, peers, faults, node) or single kinds, which docs/operating/events.md lists.",
   args: {},
   options: {
     follow: flag("go on with what happens, until Ctrl-C", "f"),

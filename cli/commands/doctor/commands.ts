@@ -6,7 +6,7 @@ const doctor = command({
   summary: "Find what is wrong with the cluster and this machine, and name what mends it",
   description:
     "Asks every node, needs neither leader nor quorum, and changes nothing; each node writes a small file to measure its disk. Prints a line a finding, the worst first, " +
-    "with the command that mends it. Exits with 7 when something is wrong; advice alone is no reason for that. docs/doctor.md lists what is looked at.",
+    "with the command that mends it. Exits with 7 when something is wrong; advice alone is no reason for that. docs/operating/doctor.md lists what is looked at.",
   args: {},
   options: {},
   examples: [

@@ -102,8 +102,8 @@ async function ownCertificateOf(context: Context): Promise<Examination["ownCerti
   const path = tlsPathsOf(context)?.cert ?? null;
   if (path === null) return null;
   const [{ readPemFile }, { factsOf, parseCertificate }] = await Promise.all([
-    import("../../../src/tls/pem.ts"),
-    import("../../../src/tls/inspect.ts"),
+    import("../../../src/net/tls/pem.ts"),
+    import("../../../src/net/tls/inspect.ts"),
   ]);
   const { name, until } = factsOf(parseCertificate(readPemFile(path).certificates[0] ?? "", path));
   return { name, until: until.getTime() };

@@ -231,7 +231,7 @@ const txn = command({
     "All that it changes gets one revision; it has at most 128 comparisons, and operations in each branch, and puts no key twice. " +
     "As lines, with blanks between words, quotes around a word or value with blanks at its ends or inside, and \\xNN, \\t, \\n, \\\\ for bytes; or with tabs between words, which are then taken as they are: if value KEY = TEXT; if version, create_revision, mod_revision or lease KEY = NUMBER; " +
     "if exists KEY; if missing KEY; the same of all keys with a prefix: if every TARGET PREFIX = TEXT or NUMBER, if any PREFIX, if none PREFIX; then or else, followed by put KEY VALUE, put-lease ID KEY VALUE, get KEY, del KEY, del-prefix PREFIX or range PREFIX. Relations are = != < >. " +
-    "Or as JSON: an object with compare, then and else, as POST /v1/txn takes it (docs/http.md). Prints then or else, and a line for each operation.",
+    "Or as JSON: an object with compare, then and else, as POST /v1/txn takes it (docs/reference/http.md). Prints then or else, and a line for each operation.",
   args: {},
   options: {
     file: optionOr("path", pathText, "-", "where the transaction is; - is stdin", "f"),

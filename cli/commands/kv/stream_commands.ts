@@ -90,7 +90,7 @@ const importKeys = command({
   inSpace: true,
   summary: "Write the keys of a file: of an export, another store, a table or JSON",
   description:
-    "Takes what kv export writes; the JSON of etcdctl get -w json and of consul kv export; tables with a header, CSV or TSV; JSON; and .env files (docs/moving.md). " +
+    "Takes what kv export writes; the JSON of etcdctl get -w json and of consul kv export; tables with a header, CSV or TSV; JSON; and .env files (docs/guides/importing.md). " +
     "The form is recognised, or named with --from. Lines and lists of JSON, and tables, have key and value, or key_b64 and value_b64, and the fields of kv batch: ttl, if_absent and if_rev. " +
     "Of any other JSON object each name is a key: a text is stored as it is, and a number, a list or an object as its JSON. " +
     "Blanks around a cell without quotes are not part of it. Works in bounded memory. Keys that are not in the input stay as they are; those that were attached to a lease are attached to none. " +

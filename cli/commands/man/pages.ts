@@ -57,7 +57,7 @@ function rootSections(commands: readonly CommandOutline[]): readonly Section[] {
   ];
 }
 
-/** In short; docs/cli.md says it at length. */
+/** In short; docs/reference/cli.md says it at length. */
 const exitStatus: readonly Row[] = [
   ["0", "done, or the condition is true"],
   ["1", "internal error"],

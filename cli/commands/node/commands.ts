@@ -23,7 +23,7 @@ const start = command({
     allowFaults: option(
       "directory",
       pathText,
-      "break links to other nodes as this directory says, for tests; see docs/faults.md",
+      "break links to other nodes as this directory says, for tests; see docs/guides/faults.md",
     ),
     exitWithParent: flag("end when stdin ends, as it does when the process that started this one is gone"),
   },

@@ -7,7 +7,7 @@ import { runningCluster } from "./join.ts";
 import { errorReport } from "../../output/error_report.ts";
 import { err } from "../../output/output.ts";
 import { placesOf } from "../../config/places.ts";
-import { drainMs, startNode } from "../../../src/start_node.ts";
+import { drainMs, startNode } from "../../../src/server/start_node.ts";
 import { productVersion } from "../../version.ts";
 import { journalMarks } from "../../process/journal.ts";
 import { serviceManager } from "../../process/service_manager.ts";
@@ -15,7 +15,7 @@ import { exitOfSignal, StopSignals } from "../../process/stop_signals.ts";
 import { CorruptError, ProaError } from "../../../src/lib/errors.ts";
 import { jsonLogger, lineLogger, type LogLevel } from "../../../src/lib/logger.ts";
 import { defaultLimits, type NodeLimits, smallMemoryLimits } from "../../../src/node/mod.ts";
-import type { NodeTlsSettings } from "../../../src/tls/node_tls.ts";
+import type { NodeTlsSettings } from "../../../src/net/tls/node_tls.ts";
 
 /** How long a node may take to close its connections and its log. Milliseconds. */
 const closeMs = 10_000;
@@ -50,7 +50,7 @@ export async function runNode(
   const tls = tlsOf(values);
   if (tls !== null && values.join !== undefined) {
     const [{ secureNode }, { setProcessSecurity }] = await Promise.all([
-      import("../../../src/secure_node.ts"),
+      import("../../../src/server/secure_node.ts"),
       import("../../../src/client/security.ts"),
     ]);
     setProcessSecurity(secureNode(tls, logger).service.security); // the cluster is asked as nodes ask each other

@@ -1,4 +1,4 @@
-/** Keys and values over HTTP: which request does what, and what its answer holds (docs/http.md). */
+/** Keys and values over HTTP: which request does what, and what its answer holds (docs/reference/http.md). */
 import { isRecord } from "../../lib/json.ts";
 import { prefixEnd } from "../../lib/key_order.ts";
 import { percentEncode, shownKey } from "../keys/key_text.ts";

@@ -1,4 +1,4 @@
-/** Leases over HTTP: which request does what, and what its answer holds (docs/http.md). */
+/** Leases over HTTP: which request does what, and what its answer holds (docs/reference/http.md). */
 import { isRecord } from "../../lib/json.ts";
 import { percentDecode } from "../keys/key_text.ts";
 import { jsonAnswer, malformed, numberField } from "./answer_fields.ts";

@@ -1,4 +1,4 @@
-/** The error object of the service port (docs/http.md), read from unchecked bytes. */
+/** The error object of the service port (docs/reference/http.md), read from unchecked bytes. */
 import { exitOfCode, ProaError } from "../../lib/errors.ts";
 import type { Applied, ErrorCode } from "../../lib/errors.ts";
 import { isRecord, parseJson } from "../../lib/json.ts";

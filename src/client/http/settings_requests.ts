@@ -1,4 +1,4 @@
-/** The settings of the cluster over HTTP (docs/http.md). */
+/** The settings of the cluster over HTTP (docs/reference/http.md). */
 import { jsonAnswer } from "./answer_fields.ts";
 import type { HttpClient } from "./client.ts";
 

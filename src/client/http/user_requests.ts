@@ -1,4 +1,4 @@
-/** Users, roles and their enforcement over HTTP (docs/users.md). */
+/** Users, roles and their enforcement over HTTP (docs/operating/users.md). */
 import { jsonAnswer } from "./answer_fields.ts";
 import type { HttpClient } from "./client.ts";
 

@@ -1,4 +1,4 @@
-/** Locks that are held on a lease. How they queue is in lock_queue.ts; what is promised, and what is not, in docs/locks.md. */
+/** Locks that are held on a lease. How they queue is in lock_queue.ts; what is promised, and what is not, in docs/guides/locks.md. */
 import { percentEncode } from "../keys/key_text.ts";
 import { bytesOf } from "../keys/key_value.ts";
 import type { Bytes } from "../keys/key_value.ts";

@@ -8,7 +8,7 @@ import type { Timers } from "../../lib/deadlines.ts";
 import { CorruptError, ProaError } from "../../lib/errors.ts";
 import { openWebSocket } from "../../runtime/web_socket.ts";
 import { authorizationHeaders, processAuthorization } from "../credentials.ts";
-import type { ClientMaterial } from "../../tls/credentials.ts";
+import type { ClientMaterial } from "../../net/tls/credentials.ts";
 import { decodeError, decodeResponse, writeRequestHeader } from "../../wire/mod.ts";
 import type { RpcRequest, RpcResponse } from "../../wire/mod.ts";
 import { pathInSpace } from "../space_path.ts";

@@ -47,7 +47,7 @@ export const diskFaults = {
 
 /**
  * Whether all others would notice that this machine lost its directory, and could do without it: they know on which one
- * it counts, and the machines that have lost theirs are not enough to found the cluster anew (docs/correctness.md says what remains).
+ * it counts, and the machines that have lost theirs are not enough to found the cluster anew (docs/internals/correctness.md says what remains).
  */
 function isNoticed(cluster: Cluster, victim: Host): boolean {
   const { configurations } = cluster.safety;

@@ -12,7 +12,7 @@ import { FrameReader, type DecodedFrame, type FrameReceiver } from "../../wire/m
 import type { TcpAddress } from "./address.ts";
 import { listenError } from "./errors.ts";
 import { AcceptorHandshake, type HandshakeOptions } from "./handshake.ts";
-import type { PeerTls } from "../../tls/peer_tls.ts";
+import type { PeerTls } from "../../net/tls/peer_tls.ts";
 import { sweepMs, type TcpLimits } from "./limits.ts";
 import type { TransportCounters } from "../transport.ts";
 

@@ -9,7 +9,7 @@ import { frameBytesBound } from "../../wire/mod.ts";
 import type { TcpPeer } from "./address.ts";
 import { DialerHandshake, type HandshakeOptions } from "./handshake.ts";
 import { errorCode } from "./errors.ts";
-import type { PeerTls } from "../../tls/peer_tls.ts";
+import type { PeerTls } from "../../net/tls/peer_tls.ts";
 import type { TcpLimits } from "./limits.ts";
 import { isUrgent, SendQueue } from "./send_queue.ts";
 import type { TransportCounters } from "../transport.ts";

@@ -12,7 +12,7 @@ import { Acceptor } from "./acceptor.ts";
 import type { TcpAddress, TcpPeer } from "./address.ts";
 import { Dialer } from "./dialer.ts";
 import type { HandshakeOptions } from "./handshake.ts";
-import type { PeerTls } from "../../tls/peer_tls.ts";
+import type { PeerTls } from "../../net/tls/peer_tls.ts";
 import { sweepMs, type TcpLimits } from "./limits.ts";
 import { newTransportCounters, type Transport } from "../transport.ts";
 

@@ -1,7 +1,7 @@
 /** Certificates that end soon, those of nodes and the one that the doctor itself shows. */
 import type { Examination } from "../examination.ts";
 import { nodesText, type Finding, type Severity } from "../finding.ts";
-import { instantText } from "../../../../src/tls/instant.ts";
+import { instantText } from "../../../../src/net/tls/instant.ts";
 
 const dayMs = 86_400_000;
 /** Time to make new ones and to bring them to all machines. */

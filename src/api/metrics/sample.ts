@@ -1,7 +1,0 @@
-/** One value of a metric, with the labels that tell it from the others. */
-import type { Durations } from "../../lib/durations.ts";
-
-export interface Sample {
-  readonly labels: Readonly<Record<string, string | number>>;
-  readonly value: number | Durations;
-}

@@ -1,0 +1,172 @@
+/** Reads the header blocks of one connection (HPACK, RFC 7541): each changes the table that the next one refers to. */
+import { CorruptError } from "../../lib/errors.ts";
+import { huffmanLength, huffmanText } from "./huffman.ts";
+import { type HeaderField, staticTable } from "./static_table.ts";
+
+/** What an entry counts for besides its texts. Bytes. */
+const entryOverhead = 32;
+/** So many lists of fields are remembered, to be handed out again. */
+const knownListsMax = 8;
+/** Numbers beyond it stand for nothing that a block could mean. */
+const numberMax = 0x0fff_ffff;
+
+/** A field of the table that a connection has built up. */
+interface Entry extends HeaderField {
+  /** What it counts for. */
+  readonly bytes: number;
+}
+
+const staticEntries: readonly Entry[] = staticTable.map((field) => ({ ...field, bytes: sizeOf(field) }));
+
+export interface HpackLimits {
+  /** The size of the table that the peer was told it may use. Bytes. */
+  readonly tableBytes: number;
+  /** What the fields of one block may take. Bytes. */
+  readonly listBytesMax: number;
+  /** A field that nobody reads, which is left out: of gRPC the time that a client waits, which is another in each call. */
+  readonly unread?: string;
+}
+
+export class HpackDecoder {
+  /** The newest last. Those before `first` are gone. */
+  private entries: Entry[] = [];
+  private first = 0;
+  private tableBytes = 0;
+  private tableBytesMax: number;
+  private block: Uint8Array = new Uint8Array(0);
+  private at = 0;
+  /** Lists that were handed out, and which of them is replaced next. */
+  private readonly known: (readonly HeaderField[])[] = [];
+  private nextKnown = 0;
+
+  constructor(private readonly limits: HpackLimits) {
+    this.tableBytesMax = limits.tableBytes;
+  }
+
+  /**
+   * The fields of a whole block, in their order. Blocks that say the same are mostly given as the same list, by which a caller can
+   * recognise them. Throws {@link CorruptError}, after which no further block can be read.
+   */
+  decode(block: Uint8Array): readonly HeaderField[] {
+    const { listBytesMax, unread } = this.limits;
+    this.block = block;
+    this.at = 0;
+    const fields: HeaderField[] = [];
+    let listBytes = 0;
+    while (this.at < block.length) {
+      const field = this.next(fields.length === 0);
+      if (field === null) continue;
+      listBytes += field.bytes;
+      if (listBytes > listBytesMax) throw new CorruptError("a request with too many headers");
+      if (field.name !== unread) fields.push(field);
+    }
+    return this.knownList(fields) ?? this.remembered(fields);
+  }
+
+  /** The same fields as they were handed out before. Those of the table are the same objects, and others are rare. */
+  private knownList(fields: readonly HeaderField[]): readonly HeaderField[] | null {
+    const { length } = fields;
+    for (const list of this.known) {
+      let same = list.length === length ? 0 : -1;
+      while (same >= 0 && same < length && list[same] === fields[same]) same++;
+      if (same === length) return list;
+    }
+    return null;
+  }
+
+  private remembered(fields: readonly HeaderField[]): readonly HeaderField[] {
+    this.known[this.nextKnown] = fields;
+    this.nextKnown = (this.nextKnown + 1) % knownListsMax;
+    return fields;
+  }
+
+  /** The next field; null after a change of the table's size, which may only begin a block. */
+  private next(isFirst: boolean): Entry | null {
+    const byte = this.block[this.at] ?? 0;
+    if (byte >= 0x80) return this.entry(this.number(7));
+    if (byte >= 0x40) return this.remember(this.literal(6));
+    if (byte < 0x20) return this.literal(4);
+    const size = this.number(5);
+    if (!isFirst || size > this.limits.tableBytes)
+      throw new CorruptError("a header table of a size that is not allowed");
+    this.tableBytesMax = size;
+    this.evict();
+    return null;
+  }
+
+  private literal(prefixBits: number): Entry {
+    const index = this.number(prefixBits);
+    const name = index === 0 ? this.text() : this.entry(index).name;
+    if (name === this.limits.unread) return { name, value: "", bytes: entryOverhead + name.length + this.textLength() };
+    const value = this.text();
+    return { name, value, bytes: entryOverhead + name.length + value.length };
+  }
+
+  private remember(entry: Entry): Entry {
+    this.entries.push(entry);
+    this.tableBytes += entry.bytes;
+    if (this.tableBytes > this.tableBytesMax) this.evict();
+    return entry;
+  }
+
+  private evict(): void {
+    while (this.tableBytes > this.tableBytesMax) this.tableBytes -= this.entries[this.first++]?.bytes ?? 0;
+    if (this.first < 256) return;
+    this.entries = this.entries.slice(this.first);
+    this.first = 0;
+  }
+
+  private entry(index: number): Entry {
+    const place = this.entries.length - (index - staticEntries.length);
+    const entry =
+      index <= staticEntries.length ? staticEntries[index - 1] : place < this.first ? undefined : this.entries[place];
+    if (entry === undefined) throw new CorruptError("a header that no table has");
+    return entry;
+  }
+
+  /** An integer that begins in the lowest bits of the next byte. */
+  private number(prefixBits: number): number {
+    const { block } = this;
+    const prefixMax = (1 << prefixBits) - 1;
+    let value = (block[this.at++] ?? 0) & prefixMax;
+    if (value < prefixMax) return value;
+    for (let factor = 1; ; factor *= 128) {
+      const byte = block[this.at++];
+      if (byte === undefined) throw new CorruptError("a header block that is cut off");
+      value += (byte & 0x7f) * factor;
+      if (value > numberMax || factor > numberMax)
+        throw new CorruptError("a number in a header block that is too large");
+      if (byte < 0x80) return value;
+    }
+  }
+
+  private text(): string {
+    const { block } = this;
+    const isCoded = (block[this.at] ?? 0) >= 0x80;
+    const start = this.passText();
+    if (isCoded) return huffmanText(block, start, this.at);
+    return Buffer.from(block.buffer, block.byteOffset + start, this.at - start).toString("latin1");
+  }
+
+  /** Passes over a text; returns how long it is. */
+  private textLength(): number {
+    const { block } = this;
+    const isCoded = (block[this.at] ?? 0) >= 0x80;
+    const start = this.passText();
+    return isCoded ? huffmanLength(block, start, this.at) : this.at - start;
+  }
+
+  /** Passes over a text; returns where it begins. */
+  private passText(): number {
+    const length = this.number(7);
+    const start = this.at;
+    this.at += length;
+    if (this.at > this.block.length || start > this.block.length)
+      throw new CorruptError("a header block that is cut off");
+    return start;
+  }
+}
+
+function sizeOf({ name, value }: HeaderField): number {
+  return entryOverhead + name.length + value.length;
+}

@@ -1,0 +1,39 @@
+/** Writes header blocks that refer to the static table alone: they need no state, so the same answer is always the same bytes. */
+import { ByteWriter } from "../../lib/byte_writer.ts";
+import { type HeaderField, staticTable } from "./static_table.ts";
+
+/** The number of a field, and of a name, that everyone knows. */
+const numberOfField = new Map(staticTable.map(({ name, value }, place) => [`${name}\n${value}`, place + 1]));
+const numberOfName = new Map(staticTable.map(({ name }, place) => [name, place + 1] as const).reverse());
+
+/** Texts in Latin-1, names in small letters. */
+export function encodeHeaders(fields: readonly HeaderField[]): Uint8Array<ArrayBuffer> {
+  const writer = new ByteWriter(128);
+  for (const { name, value } of fields) {
+    const whole = numberOfField.get(`${name}\n${value}`);
+    if (whole !== undefined) {
+      writeNumber(writer, 0x80, 7, whole);
+      continue;
+    }
+    const known = numberOfName.get(name) ?? 0;
+    writeNumber(writer, 0, 4, known);
+    if (known === 0) writeText(writer, name);
+    writeText(writer, value);
+  }
+  return writer.take();
+}
+
+function writeText(writer: ByteWriter, text: string): void {
+  writeNumber(writer, 0, 7, text.length);
+  writer.latin1(text);
+}
+
+/** An integer whose first bits share a byte with `flags`. */
+function writeNumber(writer: ByteWriter, flags: number, prefixBits: number, value: number): void {
+  const prefixMax = (1 << prefixBits) - 1;
+  if (value < prefixMax) return writer.u8(flags | value);
+  writer.u8(flags | prefixMax);
+  let rest = value - prefixMax;
+  for (; rest >= 128; rest = Math.floor(rest / 128)) writer.u8((rest % 128) | 128);
+  writer.u8(rest);
+}

@@ -1,0 +1,147 @@
+/**
+ * An authority and what it signs, as files of one directory: `ca.crt` and `ca.key`, then a certificate and a key under the name of
+ * each node and client. So each finds its key and its authority beside its certificate.
+ */
+import type { X509Certificate } from "node:crypto";
+import { existsSync, mkdirSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { ProaError } from "../../lib/errors.ts";
+import { errorCode } from "../../lib/system_errors.ts";
+import { factsOf, parseCertificate, parseKey } from "./inspect.ts";
+import { issueCertificate, type KeyPair, makeAuthority, type Subject } from "./issue.ts";
+import { readPemFile, splitPem, tlsError } from "./pem.ts";
+
+const dayMs = 86_400_000;
+/** Certificates are valid from so long ago on: the clocks of machines differ. */
+const skewMs = 3_600_000;
+
+/** The files that were written. */
+export interface WrittenPair {
+  readonly cert: string;
+  readonly key: string;
+  readonly until: Date;
+}
+
+export interface AuthorityPlan {
+  readonly directory: string;
+  readonly name: string;
+  readonly days: number;
+  /** Puts a new authority in the place of one that is there, whose certificate stays trusted. */
+  readonly isRenewal: boolean;
+}
+
+/** Makes an authority. Throws LOCAL_RESOURCE where there is one already. */
+export async function writeAuthority({ directory, name, days, isRenewal }: AuthorityPlan): Promise<WrittenPair> {
+  const paths = authorityPaths(directory);
+  const isThere = existsSync(paths.cert) || existsSync(paths.key);
+  if (isThere && !isRenewal) {
+    throw new ProaError("LOCAL_RESOURCE", `Cannot make an authority: ${directory} has one already`, {
+      hint: "sign with it: proa cert node, proa cert client; or let another take its place, step by step, with --renew",
+    });
+  }
+  const until = new Date(Date.now() + days * dayMs);
+  const made = await makeAuthority(name, { from: new Date(Date.now() - skewMs), until });
+  const trusted = existsSync(paths.cert) ? readPemFile(paths.cert).certificates.filter(isInForce) : [];
+  write(directory, paths, { key: made.key, cert: [made.cert, ...trusted].join("") });
+  return { ...paths, until };
+}
+
+function isInForce(pem: string): boolean {
+  return factsOf(parseCertificate(pem, "ca.crt")).until.getTime() > Date.now();
+}
+
+export interface Signer {
+  readonly pair: KeyPair;
+  /** All that nodes and clients have to trust. */
+  readonly trusted: string;
+  readonly until: Date;
+  /** Whether others have signed it: then its own certificate belongs to the chains that it signs. */
+  readonly isBetween: boolean;
+}
+
+/** Reads the authority that is to sign. Throws TLS_FAILED where its files are missing, or do not fit together. */
+export function readSigner(
+  directory: string,
+  named: { readonly ca: string | null; readonly key: string | null },
+): Signer {
+  const usual = authorityPaths(directory);
+  const paths = { cert: named.ca ?? usual.cert, key: named.key ?? usual.key };
+  for (const path of [paths.cert, paths.key]) {
+    if (existsSync(path)) continue;
+    throw tlsError(`Cannot sign: there is no ${path}`, {
+      hint: "make an authority with proa cert ca, or name yours with --ca FILE --ca-key FILE",
+    });
+  }
+  const { certificates } = readPemFile(paths.cert);
+  const keyFile = readPemFile(paths.key);
+  const key = parseKey(keyFile);
+  const own = certificates.find((pem) => parseCertificate(pem, paths.cert).checkPrivateKey(key));
+  if (own === undefined) {
+    throw tlsError(`Cannot sign: the key in ${paths.key} belongs to no certificate in ${paths.cert}`, {
+      hint: "name the key of the authority with --ca-key",
+    });
+  }
+  const certificate = parseCertificate(own, paths.cert);
+  const { until, name } = factsOf(certificate);
+  if (!mayTheySign(certificate)) {
+    throw tlsError(`Cannot sign: the certificate of ${name} in ${paths.cert} is not that of an authority`, {
+      hint: "make an authority with proa cert ca",
+    });
+  }
+  const pem = key.export({ type: "pkcs8", format: "pem" });
+  const isBetween = certificate.subject !== certificate.issuer;
+  return { pair: { cert: own, key: pem }, trusted: certificates.join(""), until, isBetween };
+}
+
+function mayTheySign(certificate: X509Certificate): boolean {
+  return factsOf(certificate).isAuthority;
+}
+
+export interface IssuePlan {
+  readonly directory: string;
+  readonly kind: "node" | "client";
+  /** How its files are called, without their endings. */
+  readonly file: string;
+  readonly subject: Subject;
+  readonly days: number;
+}
+
+/** Signs a certificate and writes it with its key. What was there under its name is replaced: nodes read it again by themselves. */
+export async function writeCertificate(signer: Signer, plan: IssuePlan): Promise<WrittenPair> {
+  const { directory, kind, file, subject, days } = plan;
+  const until = new Date(Math.min(Date.now() + days * dayMs, signer.until.getTime()));
+  const validity = { from: new Date(Date.now() - skewMs), until };
+  const { cert, key } = await issueCertificate(signer.pair, { kind, subject, validity });
+  const paths = { cert: join(directory, `${file}.crt`), key: join(directory, `${file}.key`) };
+  write(directory, paths, { key, cert: signer.isBetween ? cert + signer.pair.cert : cert });
+  const beside = join(directory, "ca.crt");
+  if (!existsSync(beside)) replace(beside, splitPem(signer.trusted).join(""), 0o644);
+  return { ...paths, until };
+}
+
+function authorityPaths(directory: string): { readonly cert: string; readonly key: string } {
+  return { cert: join(directory, "ca.crt"), key: join(directory, "ca.key") };
+}
+
+function write(directory: string, paths: { readonly cert: string; readonly key: string }, content: KeyPair): void {
+  try {
+    mkdirSync(directory, { recursive: true });
+    replace(paths.key, content.key, 0o600);
+    replace(paths.cert, content.cert, 0o644);
+  } catch (error) {
+    const code = errorCode(error);
+    if (code === null) throw error;
+    throw new ProaError("LOCAL_RESOURCE", `Cannot write certificates to ${directory}: ${code}`, {
+      hint: "name another directory with --dir",
+      cause: error,
+    });
+  }
+}
+
+/** A reader sees the old file or the new one, and never one that others may read for a moment. */
+function replace(path: string, text: string, mode: number): void {
+  const temporary = `${path}.${process.pid}.tmp`;
+  rmSync(temporary, { force: true });
+  writeFileSync(temporary, text, { mode, flag: "wx" });
+  renameSync(temporary, path);
+}

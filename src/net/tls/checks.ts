@@ -1,0 +1,95 @@
+/** Finds out what is wrong with a certificate before others refuse it: says what, whose it is, and since when. */
+import type { X509Certificate } from "node:crypto";
+import type { ProaError } from "../../lib/errors.ts";
+import type { ClientMaterial, TlsPaths } from "./credentials.ts";
+import { factsOf, parseCertificate, parseKey, type Usage } from "./inspect.ts";
+import { splitPem, tlsError } from "./pem.ts";
+import { instantText } from "./instant.ts";
+
+/** Throws TLS_FAILED for the first thing that is wrong with what `paths` hold, which is to be used as `usage` says. */
+export function checkMaterial(material: ClientMaterial, paths: TlsPaths, usages: readonly Usage[]): void {
+  const named = splitPem(material.ca ?? "").map((pem) => parseCertificate(pem, paths.ca ?? ""));
+  const authorities = named.filter((authority) => dateProblem(authority, "") === null); // old ones may stay beside new ones
+  if (named[0] !== undefined && authorities.length === 0) refuse(dateProblem(named[0], paths.ca ?? ""));
+  if (material.cert === undefined || paths.cert === null) return;
+  const chain = splitPem(material.cert).map((pem) => parseCertificate(pem, paths.cert ?? ""));
+  const [own, ...between] = chain;
+  if (own === undefined) return;
+  const keyPath = paths.key ?? paths.cert;
+  const key = parseKey({ path: keyPath, certificates: [], keys: [material.key ?? ""] });
+  const { name } = factsOf(own);
+  if (!own.checkPrivateKey(key)) {
+    throw tlsError(
+      `Cannot use the certificate of ${name} in ${paths.cert}: the key in ${keyPath} belongs to another one`,
+      {
+        hint: "name the key that was made with it, by --key",
+      },
+    );
+  }
+  refuse(dateProblem(own, paths.cert));
+  refuse(usageProblem(own, paths.cert, usages));
+  if (authorities.length > 0) refuse(issuerProblem(own, { between, authorities }, paths));
+}
+
+function refuse(problem: ProaError | null): void {
+  if (problem !== null) throw problem;
+}
+
+/** Whether `certificate` is not in force now. */
+function dateProblem(certificate: X509Certificate, path: string): ProaError | null {
+  const { name, from, until, isAuthority } = factsOf(certificate);
+  const now = Date.now();
+  const reason =
+    now > until.getTime()
+      ? `expired ${instantText(until)}`
+      : now < from.getTime()
+        ? `is not in force yet: it begins ${instantText(from)}`
+        : null;
+  if (reason === null) return null;
+  const hint =
+    now < from.getTime()
+      ? "look whether the clock of this machine is right: date"
+      : `make another one: proa cert ${isAuthority ? "ca" : "node, or proa cert client"}`;
+  return tlsError(`Cannot use ${path}: the certificate of ${name} ${reason}`, { hint });
+}
+
+function usageProblem(certificate: X509Certificate, path: string, wanted: readonly Usage[]): ProaError | null {
+  const { name, usages } = factsOf(certificate);
+  const missing = usages === null ? undefined : wanted.find((usage) => !usages.includes(usage));
+  if (missing === undefined) return null;
+  return tlsError(`Cannot use ${path}: the certificate of ${name} is not for a ${missing}`, {
+    hint: "nodes serve and ask each other: their certificates need the extended key usages serverAuth and clientAuth, as proa cert node makes them",
+  });
+}
+
+/** Whether no chain leads from `certificate` to an authority that is trusted. */
+function issuerProblem(
+  certificate: X509Certificate,
+  known: { readonly between: readonly X509Certificate[]; readonly authorities: readonly X509Certificate[] },
+  { ca, cert }: TlsPaths,
+): ProaError | null {
+  const passed = new Set<X509Certificate>();
+  let current = certificate;
+  for (;;) {
+    const isSigner = (candidate: X509Certificate): boolean => hasSigned(candidate, current);
+    if (known.authorities.some(isSigner)) return null;
+    const next = known.between.find((candidate) => isSigner(candidate) && !passed.has(candidate));
+    if (next === undefined) break;
+    passed.add(next);
+    current = next;
+  }
+  const { name } = factsOf(certificate);
+  const { issuer } = factsOf(current);
+  const trusted = known.authorities.map((authority) => factsOf(authority).name).join(", ");
+  return tlsError(
+    `Cannot use ${cert}: the certificate of ${name} was signed by ${issuer}, and ${ca} is of ${trusted}`,
+    {
+      hint: "name the authority that signed it with --ca, or let yours sign another: proa cert node, proa cert client",
+    },
+  );
+}
+
+/** Whether `issuer` has signed `certificate`. */
+export function hasSigned(issuer: X509Certificate, certificate: X509Certificate): boolean {
+  return certificate.checkIssued(issuer) && certificate.verify(issuer.publicKey);
+}

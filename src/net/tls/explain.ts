@@ -1,0 +1,138 @@
+/** Finds out why a connection with TLS does not come about: looks at this end's files, then at what the other end shows. */
+import type { X509Certificate } from "node:crypto";
+import { checkServerIdentity, connect, type TLSSocket } from "node:tls";
+import { ProaError } from "../../lib/errors.ts";
+import { checkMaterial, hasSigned } from "./checks.ts";
+import type { ClientMaterial, TlsPaths } from "./credentials.ts";
+import { readMaterial } from "./files.ts";
+import { factsOf, parseCertificate } from "./inspect.ts";
+import { instantText } from "./instant.ts";
+import { splitPem, tlsError } from "./pem.ts";
+
+/** How long the other end may take for its handshake. Milliseconds. */
+const shakeMs = 1500;
+
+/** The reason, as an error with the code TLS_FAILED; null where both ends can speak to each other as far as can be seen. */
+export async function explainFailure(
+  endpoint: string,
+  { material, paths }: { readonly material: ClientMaterial; readonly paths: TlsPaths },
+): Promise<ProaError | null> {
+  try {
+    checkMaterial(material, paths, ["client"]);
+  } catch (error) {
+    if (error instanceof ProaError) return error;
+    throw error;
+  }
+  const shown = await shownBy(endpoint, material);
+  if (shown === "plain") return speaksPlain(endpoint);
+  return shown === null ? null : problemOf(shown, { endpoint, ca: material.ca ?? null, path: paths.ca });
+}
+
+/**
+ * The certificate that `endpoint` shows, and what is wrong with it. `ca` names the authorities that count; without it any
+ * will do. Throws TLS_FAILED or UNREACHABLE where it shows none.
+ */
+export async function certificateOf(
+  endpoint: string,
+  ca: string | null,
+): Promise<{ readonly certificate: X509Certificate; readonly problem: string | null }> {
+  const material = readMaterial({ ca, cert: null, key: null });
+  const shown = await shownBy(endpoint, material);
+  if (shown === "plain") throw speaksPlain(endpoint);
+  if (shown === null) {
+    throw new ProaError("UNREACHABLE", `Cannot ask ${endpoint} for its certificate: nothing answers with one`, {
+      hint: "see which nodes serve: proa cluster status",
+    });
+  }
+  const known = ca === null ? { ...shown, isTrusted: true } : shown;
+  return {
+    certificate: shown.certificate,
+    problem: problemOf(known, { endpoint, ca: material.ca ?? null, path: ca })?.message ?? null,
+  };
+}
+
+function speaksPlain(endpoint: string): ProaError {
+  return tlsError(`Cannot speak TLS with ${endpoint}: it answers in another protocol`, {
+    hint: `a node without a certificate speaks plain HTTP: leave out --ca and --cert, PROA_CA and PROA_CERT, or start it with --cert`,
+  });
+}
+
+/** What a server shows of itself, and what the system says to it. */
+interface Shown {
+  readonly host: string;
+  readonly certificate: X509Certificate;
+  readonly identityError: Error | undefined;
+  readonly isTrusted: boolean;
+}
+
+/** `plain` for a server that speaks no TLS, null for none at all. */
+function shownBy(endpoint: string, material: ClientMaterial): Promise<Shown | "plain" | null> {
+  const { hostname, port } = new URL(`https://${endpoint}`);
+  const to = { host: hostname.replace(/^\[|\]$/g, ""), port: Number(port || 443) };
+  let end = (): void => undefined;
+  const shown = new Promise<Shown | "plain" | null>((resolve) => {
+    const socket: TLSSocket = connect({ ...to, ...material, rejectUnauthorized: false }, () => {
+      const peer = socket.getPeerCertificate();
+      const certificate = parseCertificate(peer.raw, to.host);
+      resolve({
+        host: to.host,
+        certificate,
+        identityError: checkServerIdentity(to.host, peer),
+        isTrusted: socket.authorized,
+      });
+    });
+    socket.on("error", (error) => resolve(isForeign(error) ? "plain" : null));
+    socket.on("close", () => resolve(null));
+    const timer = setTimeout(() => resolve(null), shakeMs);
+    end = () => {
+      clearTimeout(timer);
+      socket.destroy();
+    };
+  });
+  return shown.finally(() => end());
+}
+
+/** Whether what came back was no TLS. */
+function isForeign(error: Error): boolean {
+  return /WRONG_VERSION|wrong version|PROTOCOL|HANDSHAKE_FAILURE|InvalidContentType|corrupt message/i.test(
+    `${"code" in error ? String(error.code) : ""} ${error.message}`,
+  );
+}
+
+function problemOf(
+  { host, certificate, identityError, isTrusted }: Shown,
+  { endpoint, ca, path }: { readonly endpoint: string; readonly ca: string | null; readonly path: string | null },
+): ProaError | null {
+  const { name, from, until, issuer, alternativeNames } = factsOf(certificate);
+  const refuse = (reason: string, hint: string): ProaError =>
+    tlsError(`Cannot trust ${endpoint}: the certificate of ${name} ${reason}`, { hint });
+  const now = Date.now();
+  if (now > until.getTime())
+    return refuse(`expired ${instantText(until)}`, "make another one for this node: proa cert node");
+  if (now < from.getTime())
+    return refuse(
+      `is not in force yet: it begins ${instantText(from)}`,
+      "look whether the clock of this machine is right: date",
+    );
+  if (ca === null && !isTrusted)
+    return refuse(
+      `was signed by ${issuer}, which this machine does not know`,
+      "name the authority of the cluster: --ca ca.crt",
+    );
+  const authorities = splitPem(ca ?? "").map((pem) => parseCertificate(pem, path ?? ""));
+  if (!isTrusted && !authorities.some((authority) => hasSigned(authority, certificate))) {
+    const trusted = authorities.map((authority) => factsOf(authority).name).join(", ");
+    return refuse(
+      `was signed by ${issuer}, and ${path ?? "--ca"} is of ${trusted}`,
+      "name the authority of this cluster with --ca",
+    );
+  }
+  if (identityError !== undefined) {
+    const names = alternativeNames.map((alternative) => alternative.replace(/^(?:DNS|IP):/, "")).join(", ");
+    return refuse(
+      `is for ${names === "" ? "no host" : names}, and not for ${host}`,
+      `name it so, or make one for this host: proa cert node ${host}`,
+    );
+  }
+  return null;
+}

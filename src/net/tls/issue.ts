@@ -1,0 +1,144 @@
+/** Makes certificates: an authority that signs others, and what it signs for nodes and clients. Loaded only by what makes some. */
+import "reflect-metadata"; // the library fails without it
+import {
+  AuthorityKeyIdentifierExtension,
+  BasicConstraintsExtension,
+  ExtendedKeyUsage,
+  ExtendedKeyUsageExtension,
+  type Extension,
+  KeyUsageFlags,
+  KeyUsagesExtension,
+  SubjectAlternativeNameExtension,
+  SubjectKeyIdentifierExtension,
+  X509Certificate,
+  X509CertificateGenerator,
+} from "@peculiar/x509";
+import { createPrivateKey, type KeyObject, randomBytes } from "node:crypto";
+import { isIP } from "node:net";
+import { ProaError } from "../../lib/errors.ts";
+
+/** A certificate with its private key, both in PEM. */
+export interface KeyPair {
+  readonly cert: string;
+  readonly key: string;
+}
+
+export interface Validity {
+  readonly from: Date;
+  readonly until: Date;
+}
+
+const signing = { name: "ECDSA", namedCurve: "P-256", hash: "SHA-256" } as const;
+
+/** An authority that signs certificates, and is signed by itself. */
+export async function makeAuthority(name: string, validity: Validity): Promise<KeyPair> {
+  const keys = await newKeys();
+  const certificate = await X509CertificateGenerator.createSelfSigned({
+    serialNumber: newSerialNumber(),
+    name: [{ CN: [name] }],
+    notBefore: validity.from,
+    notAfter: validity.until,
+    signingAlgorithm: signing,
+    keys,
+    extensions: [
+      new BasicConstraintsExtension(true, undefined, true),
+      new KeyUsagesExtension(KeyUsageFlags.keyCertSign | KeyUsageFlags.cRLSign, true),
+      await SubjectKeyIdentifierExtension.create(keys.publicKey),
+    ],
+  });
+  return pemOf(certificate, keys.privateKey);
+}
+
+/** What a certificate says of its owner. */
+export interface Subject {
+  readonly commonName: string;
+  readonly organizations?: readonly string[];
+  /** Host names and IP addresses. */
+  readonly hosts?: readonly string[];
+}
+
+/** A certificate that `authority` signs: a node's serves and asks, a client's only asks. */
+export async function issueCertificate(
+  authority: KeyPair,
+  {
+    kind,
+    subject,
+    validity,
+  }: { readonly kind: "node" | "client"; readonly subject: Subject; readonly validity: Validity },
+): Promise<KeyPair> {
+  const issuer = new X509Certificate(authority.cert);
+  const signer = await signerOf(createPrivateKey(authority.key));
+  const keys = await newKeys();
+  const { commonName, organizations = [], hosts = [] } = subject;
+  const { clientAuth, serverAuth } = ExtendedKeyUsage;
+  const extensions: Extension[] = [
+    new BasicConstraintsExtension(false, undefined, true),
+    new KeyUsagesExtension(KeyUsageFlags.digitalSignature, true),
+    new ExtendedKeyUsageExtension(kind === "node" ? [serverAuth, clientAuth] : [clientAuth]),
+    await SubjectKeyIdentifierExtension.create(keys.publicKey),
+    await AuthorityKeyIdentifierExtension.create(issuer.publicKey),
+  ];
+  if (hosts.length > 0) {
+    const names = hosts.map((host) => ({ type: isIP(host) === 0 ? ("dns" as const) : ("ip" as const), value: host }));
+    extensions.push(new SubjectAlternativeNameExtension(names));
+  }
+  const certificate = await X509CertificateGenerator.create({
+    serialNumber: newSerialNumber(),
+    subject: [...organizations.map((name) => ({ O: [name] })), { CN: [commonName] }],
+    issuer: issuer.subjectName,
+    notBefore: validity.from,
+    notAfter: validity.until,
+    signingAlgorithm: signer.algorithm,
+    publicKey: keys.publicKey,
+    signingKey: signer.key,
+    extensions,
+  });
+  return pemOf(certificate, keys.privateKey);
+}
+
+/** The key of an authority, which may have been made elsewhere: with RSA, on a curve or as Ed25519. */
+async function signerOf(key: KeyObject): Promise<{ readonly algorithm: Algorithm; readonly key: CryptoKey }> {
+  const algorithm = algorithmOf(key);
+  const pkcs8 = new Uint8Array(key.export({ type: "pkcs8", format: "der" }));
+  return { algorithm, key: await crypto.subtle.importKey("pkcs8", pkcs8, algorithm, false, ["sign"]) };
+}
+
+function algorithmOf({ asymmetricKeyType, asymmetricKeyDetails }: KeyObject): Algorithm {
+  if (asymmetricKeyType === "rsa") return { name: "RSASSA-PKCS1-v1_5", hash: "SHA-256" } as Algorithm;
+  if (asymmetricKeyType === "ed25519") return { name: "Ed25519" };
+  const curve = curves[asymmetricKeyDetails?.namedCurve ?? ""];
+  if (curve !== undefined) return { name: "ECDSA", ...curve };
+  throw new ProaError("USAGE", `Cannot sign with this key: it is of the kind ${String(asymmetricKeyType)}`, {
+    hint: "an authority signs with a key of RSA, of the curves P-256, P-384 and P-521, or of Ed25519",
+  });
+}
+
+/** By the names of OpenSSL. */
+const curves: Readonly<Record<string, { readonly namedCurve: string; readonly hash: string }>> = {
+  prime256v1: { namedCurve: "P-256", hash: "SHA-256" },
+  secp384r1: { namedCurve: "P-384", hash: "SHA-384" },
+  secp521r1: { namedCurve: "P-521", hash: "SHA-512" },
+};
+
+function newKeys(): Promise<CryptoKeyPair> {
+  return crypto.subtle.generateKey(signing, true, ["sign", "verify"]);
+}
+
+/** Positive, and different for each certificate: authorities and browsers tell them apart by it. */
+function newSerialNumber(): string {
+  const bytes = randomBytes(16);
+  bytes.writeUInt8((bytes.readUInt8(0) & 0x3f) | 0x40, 0);
+  return bytes.toString("hex");
+}
+
+async function pemOf(certificate: X509Certificate, key: CryptoKey): Promise<KeyPair> {
+  const pkcs8 = await crypto.subtle.exportKey("pkcs8", key);
+  const lines =
+    Buffer.from(pkcs8)
+      .toString("base64")
+      .match(/.{1,64}/g) ?? [];
+  return {
+    cert: `${certificate.toString("pem").trim()}\n`,
+    key: ["-----BEGIN PRIVATE KEY-----", ...lines, "-----END PRIVATE KEY-----", ""].join("\n"),
+  };
+}

@@ -1,0 +1,64 @@
+/**
+ * Mutual TLS between the replicate ports of nodes. A peer must show a certificate that the authority of the cluster has signed
+ * for a server, and that names the host at which the server list has it: so the certificate of a client opens no replicate port.
+ */
+import type { Socket } from "node:net";
+import { checkServerIdentity, connect, TLSSocket } from "node:tls";
+import type { ClientConnection } from "../http/client_connection.ts";
+import type { Logger } from "../../lib/logger.ts";
+import type { TlsCredentials, TlsPaths } from "./credentials.ts";
+import { explainFailure } from "./explain.ts";
+import { TlsServerSide } from "./server_side.ts";
+
+export interface PeerTlsOptions {
+  readonly credentials: TlsCredentials;
+  readonly paths: TlsPaths;
+  /** Whether peers may speak without TLS: for the time of a change. */
+  readonly acceptsPlain: boolean;
+  readonly logger: Logger;
+}
+
+interface Place {
+  readonly host: string;
+  readonly port: number;
+}
+
+export class PeerTls {
+  readonly acceptsPlain: boolean;
+  private readonly side: TlsServerSide;
+
+  constructor(private readonly options: PeerTlsOptions) {
+    this.acceptsPlain = options.acceptsPlain;
+    this.side = new TlsServerSide(options);
+  }
+
+  /** Dials a peer. The socket is connected with the event `secureConnect`, once the peer's certificate was accepted. */
+  connect({ host, port }: Place): Socket {
+    return connect({ host, port, ...this.options.credentials.current(), minVersion: "TLSv1.2" });
+  }
+
+  /** Calls `done` with the connection of a peer, or with why it is none: null where it has ended before that. */
+  accept(raw: Socket, done: (socket: Socket, problem: string | null) => void): void {
+    this.side.unwrap(raw, (socket, client) => done(socket, client.isEncrypted ? problemOf(client) : null));
+  }
+
+  /** Whether the certificate at the other end of `socket` names `host`; true where it speaks without TLS. */
+  names(socket: Socket, host: string): boolean {
+    return !(socket instanceof TLSSocket) || checkServerIdentity(host, socket.getPeerCertificate()) === undefined;
+  }
+
+  /** Why the peer at `place` was refused, as far as its certificate or ours tells; else null. */
+  async explain({ host, port }: Place): Promise<string | null> {
+    const { credentials, paths } = this.options;
+    const endpoint = `${host.includes(":") ? `[${host}]` : host}:${port}`;
+    return (await explainFailure(endpoint, { material: credentials.current(), paths }))?.message ?? null;
+  }
+}
+
+/** Why a client with a certificate is no node. */
+function problemOf({ certificate, certificateProblem }: ClientConnection): string | null {
+  if (certificate === null) return certificateProblem ?? "it has shown no certificate";
+  return certificate.isServer
+    ? null
+    : `the certificate of ${certificate.commonName} is for a client, and not for a node`;
+}

@@ -1,0 +1,165 @@
+/**
+ * Certificates and private keys as people have them, made plain PEM: with a byte-order mark, CRLF, indents or other text
+ * around the blocks, in UTF-16, in Base64 once more, or in DER. Looks into none of them: see inspect.ts.
+ */
+import { readFileSync, statSync } from "node:fs";
+import { ProaError } from "../../lib/errors.ts";
+import { quoteWord } from "../../lib/shell_quote.ts";
+import { errorCode } from "../../lib/system_errors.ts";
+import { decodeText } from "../../lib/text_encoding.ts";
+
+/** What one file holds, each block in PEM with a line end after it, in the order of the file. */
+export interface PemFile {
+  readonly path: string;
+  readonly certificates: readonly string[];
+  readonly keys: readonly string[];
+}
+
+/** The authorities of a whole system have a few hundred KiB. Bytes. */
+const fileBytesMax = 4 * 1024 * 1024;
+
+/** Reads the file at `path`. Throws TLS_FAILED where it cannot be read, or holds neither certificate nor key. */
+export function readPemFile(path: string): PemFile {
+  const bytes = bytesOf(path);
+  const blocks = blocksIn(path, bytes);
+  const certificates = blocks.filter(({ label }) => certificateLabels.has(label)).map(pemOf);
+  const keys = blocks.filter(({ label }) => keyLabels.has(label)).map(pemOf);
+  if (certificates.length + keys.length > 0) return { path, certificates, keys };
+  const [other] = blocks;
+  throw tlsError(
+    `Cannot use ${path}: ${other === undefined ? "it holds no certificate and no key" : meaningOf(other.label)}`,
+    {
+      hint: hintFor(other?.label ?? "", path),
+    },
+  );
+}
+
+/** An error about certificates or keys of this machine. */
+export function tlsError(message: string, detail: { readonly hint: string; readonly cause?: unknown }): ProaError {
+  return new ProaError("TLS_FAILED", message, detail);
+}
+
+/** The blocks of a text in plain PEM, each by itself. */
+export function splitPem(text: string): readonly string[] {
+  return text.match(/-----BEGIN [^]*?-----END [A-Z0-9 ]+-----\n?/g) ?? [];
+}
+
+interface Block {
+  readonly label: string;
+  /** Base64, a line of 64 characters each; with the headers of an encrypted key before it. */
+  readonly lines: readonly string[];
+}
+
+const certificateLabels: ReadonlySet<string> = new Set(["CERTIFICATE", "X509 CERTIFICATE", "TRUSTED CERTIFICATE"]);
+const keyLabels: ReadonlySet<string> = new Set([
+  "PRIVATE KEY",
+  "EC PRIVATE KEY",
+  "RSA PRIVATE KEY",
+  "ENCRYPTED PRIVATE KEY",
+]);
+
+function pemOf({ label, lines }: Block): string {
+  const name = certificateLabels.has(label) ? "CERTIFICATE" : label;
+  return [`-----BEGIN ${name}-----`, ...lines, `-----END ${name}-----`, ""].join("\n");
+}
+
+function blocksIn(path: string, bytes: Uint8Array): readonly Block[] {
+  if (isDer(bytes)) return [blockOfDer(bytes)];
+  const decoded = decodeText(bytes);
+  if (!decoded.ok) throw tlsError(`Cannot use ${path}: ${decoded.reason}`, { hint: hintFor("", path) });
+  const text = decoded.text.trimStart().startsWith("LS0tLS1CRUdJT") // "-----BEGIN" in Base64, as a secret of Kubernetes shows it
+    ? Buffer.from(decoded.text, "base64").toString("latin1")
+    : decoded.text;
+  const found = text.matchAll(/-----BEGIN ([A-Z0-9 ]+)-----([^]*?)-----END \1-----/g);
+  const blocks = [...found].map(([, label = "", content = ""]) => ({ label, lines: linesOf(content) }));
+  const isCutOff = blocks.length === 0 && text.includes("-----BEGIN ");
+  if (isCutOff)
+    throw tlsError(`Cannot use ${path}: it ends in the middle`, {
+      hint: "copy all of it, with the line that begins with -----END",
+    });
+  return blocks;
+}
+
+/** The content of a block, whatever stood around its lines. */
+function linesOf(content: string): readonly string[] {
+  const lines = content
+    .replaceAll("\\n", "\n")
+    .split(/[\r\n]+/)
+    .map((line) => line.trim()); // "\n" is typed out in JSON
+  const headers = lines.filter((line) => line.includes(":"));
+  const base64 = lines
+    .filter((line) => !line.includes(":"))
+    .join("")
+    .replace(/\s/g, "");
+  const body = base64.match(/.{1,64}/g) ?? [];
+  return headers.length === 0 ? body : [...headers, "", ...body];
+}
+
+/** Whether `bytes` are one sequence, as long as it says: a text that begins with "0" is not. */
+function isDer(bytes: Uint8Array): boolean {
+  if (bytes[0] !== tag.sequence) return false;
+  const start = afterHeader(bytes, 0);
+  const digits = bytes.subarray(2, start);
+  const length = start === 2 ? (bytes[1] ?? 0) : digits.reduce((sum, digit) => sum * 256 + digit, 0);
+  return start + length === bytes.length;
+}
+
+/** What DER holds shows in its first elements: all but a certificate begin with a number, or with how a key is encrypted. */
+function blockOfDer(bytes: Uint8Array): Block {
+  const inner = afterHeader(bytes, 0);
+  const base64 = Buffer.from(bytes).toString("base64");
+  const lines = base64.match(/.{1,64}/g) ?? [];
+  return { label: labelOfDer(bytes, inner), lines };
+}
+
+const tag = { integer: 0x02, octets: 0x04, oid: 0x06, sequence: 0x30 } as const;
+
+function labelOfDer(bytes: Uint8Array, inner: number): string {
+  if (bytes[inner] === tag.sequence)
+    return bytes[afterHeader(bytes, inner)] === tag.oid ? "ENCRYPTED PRIVATE KEY" : "CERTIFICATE";
+  if (bytes[inner] === tag.oid) return "PKCS7";
+  const version = bytes[inner + 2];
+  if (version === 3) return "PKCS12";
+  if (version === 1 && bytes[inner + 3] === tag.octets) return "EC PRIVATE KEY";
+  return bytes[inner + 3] === tag.sequence ? "PRIVATE KEY" : "RSA PRIVATE KEY";
+}
+
+/** Where the content of the element at `at` begins. */
+function afterHeader(bytes: Uint8Array, at: number): number {
+  const length = bytes[at + 1] ?? 0;
+  return at + 2 + (length < 0x80 ? 0 : length & 0x7f);
+}
+
+function meaningOf(label: string): string {
+  if (label.endsWith("CERTIFICATE REQUEST"))
+    return "it holds a request for a certificate, which an authority has yet to sign";
+  if (label === "PKCS12") return "it is a PKCS#12 file";
+  if (label === "PKCS7") return "it is a PKCS#7 file";
+  if (label === "OPENSSH PRIVATE KEY") return "it holds a key of SSH";
+  return `it holds a ${label.toLowerCase()}, and neither certificate nor private key`;
+}
+
+function hintFor(label: string, path: string): string {
+  const file = quoteWord(path);
+  if (label === "PKCS12") return `take certificate and key out of it: openssl pkcs12 -in ${file} -nodes -out node.pem`;
+  if (label === "PKCS7") return `take the certificates out of it: openssl pkcs7 -print_certs -in ${file} -out node.pem`;
+  return "name a file in PEM or DER; proa cert makes some";
+}
+
+function bytesOf(path: string): Uint8Array {
+  try {
+    if (statSync(path).size <= fileBytesMax) return readFileSync(path);
+  } catch (error) {
+    const code = errorCode(error);
+    if (code === null) throw error;
+    const hint = "proa cert makes certificates and keys";
+    throw tlsError(`Cannot read ${path}: ${unreadable[code] ?? code}`, { hint, cause: error });
+  }
+  throw tlsError(`Cannot use ${path}: it has more than ${fileBytesMax} bytes`, { hint: hintFor("", path) });
+}
+
+const unreadable: Readonly<Record<string, string>> = {
+  ENOENT: "there is no such file",
+  EISDIR: "it is a directory",
+  EACCES: "this user may not read it",
+};

@@ -1,0 +1,93 @@
+/**
+ * The server's side of TLS, on TCP connections that were accepted elsewhere: tells by the first byte whether a client speaks
+ * TLS, and who it is by its certificate. Each new connection gets the certificates of its moment.
+ */
+import type { Socket } from "node:net";
+import { createServer, type Server, type TLSSocket } from "node:tls";
+import { PlainClient, type ClientConnection } from "../http/client_connection.ts";
+import type { Logger } from "../../lib/logger.ts";
+import { errorCode } from "../../lib/system_errors.ts";
+import { clientOf } from "./client_certificate.ts";
+import type { TlsCredentials, TlsMaterial } from "./credentials.ts";
+
+export interface TlsServerOptions {
+  readonly credentials: TlsCredentials;
+  /** Whether clients that do not speak TLS are let through; else their connections are closed. */
+  readonly acceptsPlain: boolean;
+  /** What clients can choose to speak inside, the best first, such as `h2`; without it they are not asked. */
+  readonly protocols?: readonly string[] | undefined;
+  readonly logger: Logger;
+}
+
+/** Takes the connection from here on: `socket` carries what the client means, and is paused. */
+export type Unwrapped = (socket: Socket, client: ClientConnection) => void;
+
+/** The first byte of a TLS connection: a record of a handshake. No method of HTTP and no frame of ours begins so. */
+const handshakeRecord = 0x16;
+/** How long a client may take for its handshake. Milliseconds. */
+const handshakeMs = 20_000;
+
+export class TlsServerSide {
+  private engine: { readonly material: TlsMaterial; readonly server: Server } | null = null;
+  /** What waits for the end of its handshake, by {@link placeOf}. */
+  private readonly shaking = new Map<string, Unwrapped>();
+
+  constructor(private readonly options: TlsServerOptions) {}
+
+  /** `done` is called once, after the client's first bytes or its handshake; never where the connection ends before. */
+  unwrap(raw: Socket, done: Unwrapped): void {
+    raw.once("data", (first: Uint8Array) => {
+      raw.pause();
+      raw.unshift(first);
+      if (first[0] === handshakeRecord) this.shakeHands(raw, done);
+      else if (this.options.acceptsPlain) done(raw, new PlainClient(() => raw.remoteAddress ?? ""));
+      else raw.destroy();
+    });
+  }
+
+  private shakeHands(raw: Socket, done: Unwrapped): void {
+    const place = placeOf(raw);
+    this.shaking.set(place, done);
+    raw.once("close", () => {
+      if (this.shaking.get(place) === done) this.shaking.delete(place);
+    });
+    this.server().emit("connection", raw);
+  }
+
+  private onSecure(socket: TLSSocket): void {
+    const place = placeOf(socket);
+    const done = this.shaking.get(place);
+    this.shaking.delete(place);
+    if (done === undefined) return void socket.destroy();
+    socket.pause();
+    done(socket, clientOf(socket));
+  }
+
+  /** A server that never listens: it is handed its connections. */
+  private server(): Server {
+    const { credentials, protocols } = this.options;
+    const material = credentials.current();
+    if (this.engine?.material === material) return this.engine.server;
+    const server = createServer({
+      ...material,
+      minVersion: "TLSv1.2",
+      requestCert: true,
+      rejectUnauthorized: false, // the answer to a request can say what is wrong, an alert cannot
+      handshakeTimeout: handshakeMs,
+      allowHalfOpen: true,
+      ...(protocols !== undefined && { ALPNProtocols: [...protocols] }),
+    });
+    server.on("secureConnection", (socket) => this.onSecure(socket));
+    server.on("tlsClientError", (error, socket) => {
+      this.options.logger.log("debug", "no TLS connection", { reason: errorCode(error) ?? error.message });
+      socket.destroy();
+    });
+    this.engine = { material, server };
+    return server;
+  }
+}
+
+/** Tells connections that are open at the same time apart, with TLS and without. */
+function placeOf({ remoteAddress, remotePort, localAddress, localPort }: Socket): string {
+  return `${remoteAddress} ${remotePort} ${localAddress} ${localPort}`;
+}

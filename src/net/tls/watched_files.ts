@@ -1,0 +1,65 @@
+/** Certificates in files that are read again when they change, so that no program has to be restarted for new ones. */
+import { ProaError } from "../../lib/errors.ts";
+import type { Logger } from "../../lib/logger.ts";
+import { checkMaterial } from "./checks.ts";
+import type { ClientMaterial, TlsCredentials, TlsPaths } from "./credentials.ts";
+import { readMaterial, stateOfFiles } from "./files.ts";
+import { factsOf, parseCertificate, type Usage } from "./inspect.ts";
+import { instantText } from "./instant.ts";
+
+/** How long files are taken for unchanged after a look at them: connections may come by the thousand. Milliseconds. */
+const glanceMs = 500;
+
+export interface WatchOptions<M extends ClientMaterial> {
+  /** Complete: see `completePaths`. */
+  readonly paths: TlsPaths;
+  /** What the certificate has to be good for. */
+  readonly usages: readonly Usage[];
+  /** Narrows what was read to what is needed; throws TLS_FAILED where something is missing. */
+  readonly need: (material: ClientMaterial) => M;
+  readonly logger: Logger;
+}
+
+export class WatchedFiles<M extends ClientMaterial> implements TlsCredentials<M> {
+  private material: M;
+  /** By size, time and place of each file: what `material`, or the last refused change, was read from. */
+  private seen: string;
+  private lookedMs = performance.now();
+
+  /** Throws TLS_FAILED for files that cannot be used now. */
+  constructor(private readonly options: WatchOptions<M>) {
+    this.seen = stateOfFiles(this.options.paths);
+    this.material = this.read();
+  }
+
+  /** The newest that can be used: files that are changed one after the other do not fit together for a moment. */
+  current(): M {
+    const now = performance.now();
+    if (now - this.lookedMs < glanceMs) return this.material;
+    this.lookedMs = now;
+    const state = stateOfFiles(this.options.paths);
+    if (state === this.seen) return this.material;
+    this.seen = state;
+    const { logger, paths } = this.options;
+    try {
+      this.material = this.read();
+      logger.log("info", "certificates read again", { file: paths.cert, expires: this.expiry() });
+    } catch (error) {
+      if (!(error instanceof ProaError)) throw error;
+      logger.log("warn", "new certificates cannot be used yet, the old ones stay", { reason: error.message });
+    }
+    return this.material;
+  }
+
+  private read(): M {
+    const { paths, usages, need } = this.options;
+    const material = need(readMaterial(paths));
+    checkMaterial(material, paths, usages);
+    return material;
+  }
+
+  private expiry(): string | null {
+    const { cert } = this.material;
+    return cert === undefined ? null : instantText(factsOf(parseCertificate(cert, "")).until);
+  }
+}

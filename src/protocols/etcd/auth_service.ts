@@ -1,0 +1,261 @@
+/** The Auth service of etcd, on the users and roles of the cluster: those that `proa user` and `proa role` show. */
+import {
+  changeRules,
+  checkedName,
+  digestOfPassword,
+  disableUsers,
+  enableUsers,
+  newestRules,
+} from "../../service/access/rules_changes.ts";
+import { innerExchange } from "../rest/request/inner_exchange.ts";
+import { signIn } from "../rest/access/sign_in_routes.ts";
+import { grpcCodes } from "../../net/http2/mod.ts";
+import { ProaError } from "../../lib/errors.ts";
+import { successor } from "../../lib/key_order.ts";
+import { type KeyRange, type Right, type RulesChange } from "../../wire/mod.ts";
+import { type EtcdContext, headerOf } from "./context.ts";
+import { EtcdError, etcdError, type EtcdErrorName } from "./errors.ts";
+import { noBytes } from "./key_values.ts";
+import {
+  AuthenticateRequest,
+  AuthenticateResponse,
+  AuthStatusResponse,
+  ChangePasswordRequest,
+  NameRequest,
+  Nothing,
+  OnlyHeader,
+  type Permission,
+  permissionTypes,
+  RoleGetResponse,
+  RoleGrantRequest,
+  RoleRequest,
+  RoleRevokeRequest,
+  RolesResponse,
+  UserAddRequest,
+  UserGrantRoleRequest,
+  UserListResponse,
+  UserRevokeRoleRequest,
+} from "./proto/auth_messages.ts";
+import type { Fields, MessageType } from "./proto/schema.ts";
+import { ensureRoot, ensureUser } from "./permission.ts";
+import { type Handle, type Rpc, type UnaryRpc, unary } from "./rpc.ts";
+import { requestTimeoutMs } from "./store_access.ts";
+
+const accesses = ["read", "write", "readwrite"] as const;
+const rootName = "root";
+
+/** Its hashes are of another kind than those that nodes keep. */
+const foreignHash = new EtcdError(grpcCodes.unimplemented, "etcdserver: a password is taken as it is, not as a hash");
+
+export function authService(): readonly Rpc[] {
+  return [...enforcement(), ...users(), ...roles()];
+}
+
+function call<Q extends Fields, S extends Fields>(
+  [method, path]: readonly [string, string],
+  request: MessageType<Q>,
+  response: MessageType<S>,
+  handle: Handle<Q, S>,
+): UnaryRpc {
+  return unary([`/etcdserverpb.Auth/${method}`, `/v3/auth/${path}`], request, response, handle);
+}
+
+/** A call that only root may make, where the cluster has users: that is looked at before what it asks for. */
+function rootCall<Q extends Fields, S extends Fields>(
+  paths: readonly [string, string],
+  request: MessageType<Q>,
+  response: MessageType<S>,
+  handle: Handle<Q, S>,
+): UnaryRpc {
+  return call(paths, request, response, async (message, rpcCall) => {
+    await ensureRoot(rpcCall.context);
+    return handle(message, rpcCall);
+  });
+}
+
+function enforcement(): readonly Rpc[] {
+  return [
+    rootCall(["AuthEnable", "enable"], Nothing, OnlyHeader, async (_, { context }) => {
+      const { users, enabled } = await newestRules(asking(context));
+      if (enabled) return { header: headerOf(context) };
+      const root = users.get(rootName);
+      if (root === undefined) throw etcdError("rootUserNotExist");
+      if (!root.roles.includes(rootName)) throw etcdError("rootRoleNotExist");
+      await named({}, () => enableUsers(asking(context)));
+      return { header: headerOf(context) };
+    }),
+    rootCall(["AuthDisable", "disable"], Nothing, OnlyHeader, async (_, { context }) => {
+      if ((await newestRules(asking(context))).enabled) await named({}, () => disableUsers(asking(context)));
+      return { header: headerOf(context) };
+    }),
+    rootCall(["AuthStatus", "status"], Nothing, AuthStatusResponse, async (_, { context }) => {
+      const { enabled, revision } = context.service.access.rules;
+      return { header: headerOf(context), enabled, authRevision: revision };
+    }),
+    call(["Authenticate", "authenticate"], AuthenticateRequest, AuthenticateResponse, async (request, { context }) => {
+      if (!(await newestRules(asking(context))).enabled) throw etcdError("authNotEnabled");
+      const { name, password } = request;
+      const token = await named({ UNAUTHORIZED: "authFailed" }, () => signIn(asking(context), { name, password }));
+      return { header: headerOf(context), token };
+    }),
+  ];
+}
+
+function users(): readonly Rpc[] {
+  const missing = { NOT_FOUND: "userNotFound" } as const;
+  return [
+    rootCall(["UserAdd", "user/add"], UserAddRequest, OnlyHeader, async (request, { context }) => {
+      const { name, password, hashedPassword, options } = request;
+      if (name === "") throw etcdError("userEmpty");
+      if (hashedPassword !== "") throw foreignHash;
+      const secret = await digestOfPassword(options?.no_password === true ? null : password);
+      return change(
+        context,
+        { ALREADY_EXISTS: "userExists" },
+        { kind: "addUser", name: checkedName("user", name), secret },
+      );
+    }),
+    call(["UserGet", "user/get"], NameRequest, RolesResponse, async ({ name }, { context }) => {
+      await ensureUser(context);
+      if (context.user.user !== name) await ensureRoot(context);
+      const user = (await newestRules(asking(context))).users.get(name);
+      if (user === undefined) throw etcdError("userNotFound");
+      return { header: headerOf(context), roles: user.roles };
+    }),
+    rootCall(["UserList", "user/list"], Nothing, UserListResponse, async (_, { context }) => {
+      return { header: headerOf(context), users: [...(await newestRules(asking(context))).users.keys()] };
+    }),
+    rootCall(["UserDelete", "user/delete"], NameRequest, OnlyHeader, ({ name }, { context }) =>
+      change(context, { ...missing, INVALID_REQUEST: "invalidManagement" }, { kind: "deleteUser", name }),
+    ),
+    rootCall(
+      ["UserChangePassword", "user/changepw"],
+      ChangePasswordRequest,
+      OnlyHeader,
+      async (request, { context }) => {
+        const { name, password, hashedPassword } = request;
+        if (hashedPassword !== "") throw foreignHash;
+        return change(context, missing, { kind: "setPassword", name, secret: await digestOfPassword(password) });
+      },
+    ),
+    rootCall(
+      ["UserGrantRole", "user/grant"],
+      UserGrantRoleRequest,
+      OnlyHeader,
+      async ({ user: name, role }, { context }) => {
+        const { users: all, roles: known } = await newestRules(asking(context));
+        if (!all.has(name)) throw etcdError("userNotFound");
+        if (role !== rootName && !known.has(role)) throw etcdError("roleNotFound");
+        if (all.get(name)?.roles.includes(role) === true) return { header: headerOf(context) };
+        return change(context, missing, { kind: "giveRole", name, role });
+      },
+    ),
+    rootCall(
+      ["UserRevokeRole", "user/revoke"],
+      UserRevokeRoleRequest,
+      OnlyHeader,
+      async ({ name, role }, { context }) => {
+        if (!(await newestRules(asking(context))).users.has(name)) throw etcdError("userNotFound");
+        const names = { NOT_FOUND: "roleNotGranted", INVALID_REQUEST: "invalidManagement" } as const;
+        return change(context, names, { kind: "takeRole", name, role });
+      },
+    ),
+  ];
+}
+
+function roles(): readonly Rpc[] {
+  const missing = { NOT_FOUND: "roleNotFound" } as const;
+  return [
+    rootCall(["RoleAdd", "role/add"], NameRequest, OnlyHeader, async ({ name }, { context }) => {
+      if (name === "") throw etcdError("roleEmpty");
+      if (name === rootName) return { header: headerOf(context) }; // it exists always, and etcd wants it to be added
+      return change(context, { ALREADY_EXISTS: "roleExists" }, { kind: "addRole", name: checkedName("role", name) });
+    }),
+    call(["RoleGet", "role/get"], RoleRequest, RoleGetResponse, async ({ role }, { context }) => {
+      await ensureUser(context);
+      const rules = await newestRules(asking(context));
+      const own = rules.users.get(context.user.user ?? "")?.roles ?? [];
+      if (!own.includes(role)) await ensureRoot(context);
+      const rights = role === rootName ? [] : rules.roles.get(role); // root needs none, and clients know that
+      if (rights === undefined) throw etcdError("roleNotFound");
+      return {
+        header: headerOf(context),
+        perm: rights.filter(({ space }) => space === context.service.space).map(permissionOf),
+      };
+    }),
+    rootCall(["RoleList", "role/list"], Nothing, RolesResponse, async (_, { context }) => {
+      return { header: headerOf(context), roles: [...(await newestRules(asking(context))).roles.keys(), rootName] };
+    }),
+    rootCall(["RoleDelete", "role/delete"], RoleRequest, OnlyHeader, async ({ role: name }, { context }) => {
+      if (name !== rootName) return change(context, missing, { kind: "deleteRole", name });
+      const { enabled, users } = await newestRules(asking(context));
+      if (enabled) throw etcdError("invalidManagement");
+      // It exists always: what is left of its deletion is that nobody has it any more.
+      const holders = [...users.values()].filter(({ roles }) => roles.includes(rootName));
+      return change(
+        context,
+        {},
+        ...holders.map((user) => ({ kind: "takeRole", name: user.name, role: name }) as const),
+      );
+    }),
+    rootCall(
+      ["RoleGrantPermission", "role/grant"],
+      RoleGrantRequest,
+      OnlyHeader,
+      async ({ name, perm }, { context }) => {
+        const access = accesses[perm?.permType ?? accesses.length];
+        if (perm === null || access === undefined) throw etcdError("permissionNotGiven");
+        if (name === rootName) return { header: headerOf(context) }; // it may do everything
+        return change(context, missing, {
+          kind: "allow",
+          name,
+          right: { space: context.service.space, access, ...rangeOf(perm) },
+        });
+      },
+    ),
+    rootCall(["RoleRevokePermission", "role/revoke"], RoleRevokeRequest, OnlyHeader, async (request, { context }) => {
+      const { role: name } = request;
+      if (!(await newestRules(asking(context))).roles.has(name)) throw etcdError("roleNotFound");
+      const right = { space: context.service.space, access: "readwrite", ...rangeOf(request) } as const;
+      return change(context, { NOT_FOUND: "permissionNotGranted" }, { kind: "forbid", name, right });
+    }),
+  ];
+}
+
+function asking({ cluster, user }: EtcdContext): ReturnType<typeof innerExchange> {
+  return innerExchange(cluster, { caller: user }, requestTimeoutMs);
+}
+
+type Names = Partial<Record<ProaError["code"], EtcdErrorName>>;
+
+async function change(
+  context: EtcdContext,
+  names: Names,
+  ...wanted: readonly RulesChange[]
+): Promise<{ readonly header: ReturnType<typeof headerOf> }> {
+  if (wanted.length > 0) await named(names, () => changeRules(asking(context), wanted));
+  return { header: headerOf(context) };
+}
+
+/** Runs `work`, whose errors have these names at etcd. */
+async function named<T>(names: Names, work: () => Promise<T>): Promise<T> {
+  try {
+    return await work();
+  } catch (error) {
+    const name = error instanceof ProaError ? names[error.code] : undefined;
+    throw name === undefined ? error : etcdError(name);
+  }
+}
+
+/** The keys of a permission: `\0` as its end stands for all that follow, and as its start for the first. Without an end it is of one key. */
+function rangeOf({ key, range_end: end }: Pick<Permission, "key" | "range_end">): KeyRange {
+  const isOpen = end.length === 1 && end[0] === 0;
+  if (end.length > 0) return { start: key.length === 1 && key[0] === 0 ? noBytes : key, end: isOpen ? null : end };
+  return { start: key, end: successor(key) };
+}
+
+function permissionOf({ access, start, end }: Right): Permission {
+  const permType = permissionTypes.findIndex((name) => name.toLowerCase() === access);
+  if (end !== null && Buffer.compare(end, successor(start)) === 0) return { permType, key: start, range_end: noBytes };
+  return { permType, key: start.length === 0 ? Uint8Array.of(0) : start, range_end: end ?? Uint8Array.of(0) };
+}

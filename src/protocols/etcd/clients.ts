@@ -1,0 +1,121 @@
+/** Who calls, and about which space: clients that show the same share what was found out about them, and their requests. */
+import { Caller, stranger } from "../../service/access/caller.ts";
+import { pollHost } from "../../service/spaces/watch_relay.ts";
+import type { ServiceContext } from "../rest/request/exchange.ts";
+import type { CallHead } from "../../net/http2/mod.ts";
+import { defaultSpace } from "../../wire/mod.ts";
+import { clusterIdOf, type EtcdContext, type Poll } from "./context.ts";
+import { etcdNotFound } from "./errors.ts";
+import { StoreAccess } from "./store_access.ts";
+
+/** So many clients are remembered; the one that was seen first goes. */
+const clientsMax = 10_000;
+
+/** The header that names the space of a call. */
+const spaceHeader = "proa-space";
+
+export class Clients {
+  /** Those of each space, by its group. */
+  private readonly spaces = new Map<number, ClientsOfSpace>();
+
+  constructor(
+    private readonly cluster: ServiceContext,
+    /** The space of calls that name none. */
+    private readonly usualSpace: string = defaultSpace,
+  ) {
+    cluster.node.onChange(() => {
+      for (const [group, clients] of this.spaces) {
+        if (cluster.spaces.has(group)) clients.refresh();
+        else this.spaces.delete(group);
+      }
+    });
+  }
+
+  /** What a client may use. Throws where there is no such space. */
+  readonly contextOf = (call: CallHead): EtcdContext => {
+    const name = call.metadata(spaceHeader) ?? this.usualSpace;
+    const { cluster, spaces } = this;
+    const space = cluster.spaces.named(name);
+    if (space === null) throw etcdNotFound(`there is no space ${JSON.stringify(name.slice(0, 64))}: proa space ls`);
+    let clients = spaces.get(space.id);
+    if (clients === undefined)
+      spaces.set(space.id, (clients = new ClientsOfSpace(cluster, { ...cluster, space: name, group: space.id })));
+    return clients.contextOf(call);
+  };
+}
+
+class ClientsOfSpace {
+  private readonly known = new Map<string, EtcdContext>();
+  private readonly open: EtcdContext;
+  /** Of the group; null where this node does not host it, and knows only what others say. */
+  private term: number | null = null;
+
+  constructor(
+    private readonly cluster: ServiceContext,
+    private readonly service: ServiceContext,
+  ) {
+    this.open = this.contextFor(stranger);
+    this.refresh();
+  }
+
+  refresh(): void {
+    const { node, group } = this.service;
+    this.term = node.hosts(group) ? node.view(group).term : null;
+  }
+
+  /** A token stands in `token` over gRPC, and in `authorization` over HTTP/1.1, without a scheme. */
+  contextOf(call: CallHead): EtcdContext {
+    if (!this.service.access.rules.enabled) return this.open;
+    const { client } = call;
+    const token = call.metadata("token") ?? call.metadata("authorization");
+    const commonName = client.certificate?.commonName ?? "";
+    const authorization = token === null || /\s/.test(token.trim()) ? token : `Bearer ${token}`;
+    const name = [client.address, commonName, authorization ?? ""].join("\n");
+    const known = this.known.get(name);
+    if (known !== undefined) return known;
+    const caller = new Caller(client.address, { authorization, commonName: commonName === "" ? null : commonName });
+    const context = this.contextFor(caller);
+    this.known.set(name, context);
+    const [first] = this.known.keys();
+    if (this.known.size > clientsMax && first !== undefined) this.known.delete(first);
+    return context;
+  }
+
+  private contextFor(user: Caller): EtcdContext {
+    const { service, cluster } = this;
+    const { gateway, clock, limits, node, group } = service;
+    const currentTerm = (): number => this.term ?? gateway.viewOf(group).term;
+    return {
+      ...{ user, service, cluster, poll: this.poll },
+      store: new StoreAccess(gateway, clock, { ...limits, comparesRanges: true }, { user, group }),
+      clusterId: clusterIdOf(node),
+      ofStream: () =>
+        service.access.rules.enabled ? this.contextFor(new Caller(user.from, user.credentials)) : this.open,
+      get term() {
+        return currentTerm();
+      },
+    };
+  }
+
+  /** Here, or at a node that hosts the space. */
+  private readonly poll: Poll = (request, done) => {
+    const { node, gateway, spaces, space: name, group, limits } = this.service;
+    if (node.hosts(group)) return spaces.contextOf({ name, id: group }).watches.poll(request, done);
+    let isWanted = true;
+    const timeoutMs = Math.min(request.timeoutMs, limits.timeoutMsMax); // what other nodes take
+    const relayed = {
+      requestId: 0,
+      kind: "watch",
+      consistency: "stale",
+      group,
+      hops: 0,
+      count: 1,
+      ...request,
+      timeoutMs,
+    } as const;
+    pollHost({ node, gateway }, relayed, (outcome) => {
+      if (isWanted) done(outcome);
+    });
+    return () => (isWanted = false);
+  };
+}

@@ -1,0 +1,117 @@
+/** The errors of etcd, which clients tell apart by their codes and exact texts, and which of them stands for which of ours. */
+import type { Caller } from "../../service/access/caller.ts";
+import { CorruptError, type ErrorCode, ProaError } from "../../lib/errors.ts";
+import { grpcCodes, type GrpcStatus } from "../../net/http2/mod.ts";
+
+/** An error as a client of etcd gets it. */
+export class EtcdError extends Error implements GrpcStatus {
+  override readonly name = "EtcdError";
+  constructor(
+    readonly code: number,
+    message: string,
+  ) {
+    super(message);
+  }
+}
+
+const { invalidArgument, notFound, failedPrecondition, outOfRange, resourceExhausted, unavailable } = grpcCodes;
+
+/** Their codes and texts, without what all begin with. */
+const texts = {
+  noSpace: [resourceExhausted, "mvcc: database space exceeded"],
+  emptyKey: [invalidArgument, "key is not provided"],
+  keyNotFound: [invalidArgument, "key not found"],
+  valueProvided: [invalidArgument, "value is provided"],
+  leaseProvided: [invalidArgument, "lease is provided"],
+  tooManyOps: [invalidArgument, "too many operations in txn request"],
+  duplicateKey: [invalidArgument, "duplicate key given in txn request"],
+  invalidSortOption: [invalidArgument, "invalid sort option"],
+  compacted: [outOfRange, "mvcc: required revision has been compacted"],
+  futureRevision: [outOfRange, "mvcc: required revision is a future revision"],
+  leaseNotFound: [notFound, "requested lease not found"],
+  leaseExists: [failedPrecondition, "lease already exists"],
+  leaseTtlTooLarge: [outOfRange, "too large lease TTL"],
+  leaseIdTooLarge: [invalidArgument, "lease ID is not from 1 to 2^52: leave it out, and one is chosen"],
+  memberExists: [failedPrecondition, "member ID already exist"],
+  peerUrlExists: [failedPrecondition, "Peer URLs already exists"],
+  notEnoughMembers: [failedPrecondition, "re-configuration failed due to not enough started members"],
+  memberBadUrls: [invalidArgument, "given member URLs are invalid"],
+  memberNotFound: [notFound, "member not found"],
+  memberNotLearner: [failedPrecondition, "can only promote a learner member"],
+  learnerNotReady: [failedPrecondition, "can only promote a learner member which is in sync with leader"],
+  tooManyLearners: [failedPrecondition, "too many learner members in cluster"],
+  requestTooLarge: [invalidArgument, "request is too large"],
+  tooManyRequests: [resourceExhausted, "too many requests"],
+  noLeader: [unavailable, "no leader"],
+  notLeader: [failedPrecondition, "not leader"],
+  leaderChanged: [unavailable, "leader changed"],
+  stopped: [unavailable, "server stopped"],
+  timeout: [unavailable, "request timed out"],
+  rootUserNotExist: [failedPrecondition, "root user does not exist"],
+  rootRoleNotExist: [failedPrecondition, "root user does not have root role"],
+  userExists: [failedPrecondition, "user name already exists"],
+  userEmpty: [invalidArgument, "user name is empty"],
+  userNotFound: [failedPrecondition, "user name not found"],
+  roleExists: [failedPrecondition, "role name already exists"],
+  roleNotFound: [failedPrecondition, "role name not found"],
+  roleEmpty: [invalidArgument, "role name is empty"],
+  authFailed: [invalidArgument, "authentication failed, invalid user ID or password"],
+  permissionNotGiven: [invalidArgument, "permission not given"],
+  permissionDenied: [grpcCodes.permissionDenied, "permission denied"],
+  roleNotGranted: [failedPrecondition, "role is not granted to the user"],
+  permissionNotGranted: [failedPrecondition, "permission is not granted to the role"],
+  authNotEnabled: [failedPrecondition, "authentication is not enabled"],
+  invalidManagement: [invalidArgument, "invalid auth management"],
+  invalidAuthToken: [grpcCodes.unauthenticated, "invalid auth token"],
+  badLeaderTransferee: [failedPrecondition, "bad leader transferee"],
+  unhealthy: [unavailable, "unhealthy cluster"],
+} as const satisfies Record<string, readonly [number, string]>;
+
+export type EtcdErrorName = keyof typeof texts;
+
+export function etcdError(name: EtcdErrorName): EtcdError {
+  const [code, text] = texts[name];
+  return new EtcdError(code, `etcdserver: ${text}`);
+}
+
+/** For what etcd has no word. */
+export function etcdNotFound(reason: string): EtcdError {
+  return new EtcdError(notFound, `etcdserver: ${reason}`);
+}
+
+/** What our errors are called there. */
+const namesOfCodes: Partial<Record<ErrorCode, EtcdErrorName>> = {
+  COMPACTED: "compacted",
+  FUTURE_REVISION: "futureRevision",
+  LEASE_NOT_FOUND: "leaseNotFound",
+  LEASE_EXISTS: "leaseExists",
+  TOO_LARGE: "requestTooLarge",
+  OVERLOADED: "tooManyRequests",
+  QUOTA_EXCEEDED: "noSpace",
+  TOO_MANY_LEASES: "tooManyRequests",
+  NO_LEADER: "noLeader",
+  NOT_LEADER: "noLeader",
+  TOO_MANY_HOPS: "noLeader",
+  TRANSFERRING: "leaderChanged",
+  NO_QUORUM: "timeout",
+  READ_TIMEOUT: "timeout",
+  OUTCOME_UNKNOWN: "timeout",
+  STOPPING: "stopped",
+  REMOVED: "stopped",
+};
+
+/** The status that ends a call of `user` with `error`; null for a bug, which no client should see as an answer. */
+export function statusOfError(error: unknown, user?: Caller): GrpcStatus | null {
+  if (error instanceof EtcdError) return error;
+  if (error instanceof CorruptError)
+    return { code: grpcCodes.internal, message: `cannot read the message: ${error.message}` };
+  if (!(error instanceof ProaError)) return null;
+  const name = namesOfCodes[error.code];
+  if (name !== undefined) return etcdError(name);
+  if (error.code === "FORBIDDEN") return etcdError("permissionDenied");
+  if (error.code === "UPGRADE_NEEDED")
+    return { code: grpcCodes.failedPrecondition, message: `etcdserver: ${error.message}` };
+  const isNameless = (user?.credentials.authorization ?? null) === null;
+  if (error.code === "UNAUTHORIZED") return etcdError(isNameless ? "userEmpty" : "invalidAuthToken");
+  return { code: grpcCodes.invalidArgument, message: `etcdserver: ${error.message}` };
+}

@@ -1,0 +1,183 @@
+/** The two calls that clients make most, a plain put and a get of one key, without the general way through messages as objects. */
+import type { GrpcCall } from "../../net/http2/mod.ts";
+import type { ByteWriter } from "../../lib/byte_writer.ts";
+import { CorruptError, ProaError } from "../../lib/errors.ts";
+import { leaseError, readGetAnswer, writeGet, writePut } from "../../wire/mod.ts";
+import { type EtcdContext, headerOf } from "./context.ts";
+import { statusOfError } from "./errors.ts";
+import { written } from "./commands.ts";
+import { varintBytes, writeVarint } from "./proto/binary.ts";
+import { noBytes } from "./key_values.ts";
+import type { FastCall } from "./rpc.ts";
+import type { KeyState } from "../../wire/mod.ts";
+
+/** Where the first fields of a message lie, if it has only those. */
+interface Parts {
+  readonly key: Uint8Array;
+  readonly value: Uint8Array;
+}
+
+/** A message of field 1, or of fields 1 and 2, in bytes, and nothing else; null for any other. */
+function plainParts(message: Uint8Array, fieldsMax: 1 | 2): Parts | null {
+  const key = fieldAt(message, 0, 1);
+  if (key === null || key.length === 0) return null;
+  const keyEnd = key.byteOffset - message.byteOffset + key.length;
+  if (keyEnd === message.length) return { key, value: new Uint8Array(0) };
+  const value = fieldsMax === 2 ? fieldAt(message, keyEnd, 2) : null;
+  if (value === null || value.byteOffset - message.byteOffset + value.length !== message.length) return null;
+  return { key, value };
+}
+
+function fieldAt(message: Uint8Array, start: number, number: number): Uint8Array | null {
+  if (message[start] !== number * 8 + 2) return null;
+  let at = start + 1;
+  let length = 0;
+  for (let shift = 0; shift <= 21; shift += 7) {
+    const byte = message[at++] ?? 0;
+    length |= (byte & 0x7f) << shift;
+    if (byte < 0x80) return at + length > message.length ? null : message.subarray(at, at + length);
+  }
+  return null;
+}
+
+/** Returns false, and does nothing, for a put that says more than key and value. */
+export function fastPut(): FastCall {
+  const header = headerWriter();
+  return (message, call, context) => {
+    const { store, service } = context;
+    const put = plainParts(message, 2);
+    if (put === null || put.value.length > service.limits.valueBytesMax) return false;
+    try {
+      store.write(
+        (writer) => writePut(writer, { key: put.key, value: put.value, ifRevision: null }),
+        (result) => {
+          const error = result instanceof ProaError ? result : leaseError("put", result);
+          if (error !== null || result instanceof ProaError) return fail(call, context, error);
+          call.respond((writer) => header(writer, context, result.revision));
+        },
+      );
+    } catch (error) {
+      fail(call, context, error);
+    }
+    return true;
+  };
+}
+
+/** How a get ends that any node may answer from what it has: `serializable`, field 7, is true. */
+const serializable = [0x38, 1] as const;
+
+/** The message without that end, if it has it. */
+function withoutSerializable(message: Uint8Array): Uint8Array {
+  const at = message.length - serializable.length;
+  return message[at] === serializable[0] && message[at + 1] === serializable[1] ? message.subarray(0, at) : message;
+}
+
+/** The same for a get of one key, as it is now or as this node has it. */
+export function fastRange(): FastCall {
+  const header = headerWriter();
+  return (message, call, context) => {
+    const { store } = context;
+    // A key may end like that, too: then only the whole message is one.
+    const whole = plainParts(message, 1);
+    const get = whole ?? plainParts(withoutSerializable(message), 1);
+    if (get === null) return false;
+    const { key } = get;
+    try {
+      store.get(
+        (writer) => writeGet(writer, key),
+        whole === null ? "stale" : "linearizable",
+        (answer) => {
+          if (answer instanceof ProaError) return fail(call, context, answer);
+          const { revision, state } = readGetAnswer(answer);
+          call.respond((writer) => {
+            header(writer, context, revision);
+            if (state === null) return;
+            writeOnly(writer, key, state);
+          });
+        },
+      );
+    } catch (error) {
+      fail(call, context, error);
+    }
+    return true;
+  };
+}
+
+function fail(call: GrpcCall, { user }: EtcdContext, error: unknown): void {
+  if (!(error instanceof ProaError) && !(error instanceof CorruptError)) throw error;
+  call.end(statusOfError(error, user) ?? undefined);
+}
+
+/** The key as the only one of a range: fields `kvs` and `count`. */
+function writeOnly(writer: ByteWriter, key: Uint8Array, state: KeyState): void {
+  const { createRevision, modRevision, version, lease, value } = state;
+  const numbers = [createRevision, modRevision, version, lease];
+  let length = 1 + varintBytes(key.length) + key.length;
+  for (const number of numbers) if (number > 0) length += 1 + varintBytes(number);
+  if (value.length > 0) length += 1 + varintBytes(value.length) + value.length;
+  writer.u8(0x12);
+  writeVarint(writer, length);
+  writer.u8(0x0a);
+  writeVarint(writer, key.length);
+  writer.bytes(key);
+  writeNumber(writer, 0x10, createRevision);
+  writeNumber(writer, 0x18, modRevision);
+  writeNumber(writer, 0x20, version);
+  if (value.length > 0) {
+    writer.u8(0x2a);
+    writeVarint(writer, value.length);
+    writer.bytes(value);
+  }
+  writeNumber(writer, 0x30, lease);
+  writer.u8(0x20);
+  writer.u8(1);
+}
+
+function writeNumber(writer: ByteWriter, tag: number, value: number): void {
+  if (value === 0) return;
+  writer.u8(tag);
+  writeVarint(writer, value);
+}
+
+/** Writes the header of an answer. What stands around its revision is the same in most. */
+function headerWriter(): (writer: ByteWriter, context: EtcdContext, revision: number) => void {
+  let ids: Uint8Array | null = null;
+  let around = { start: noBytes, end: noBytes, term: -1, revisionBytes: 0 };
+  return (writer, context, revision) => {
+    const { term } = context;
+    const revisionBytes = varintBytes(revision);
+    if (around.term !== term || around.revisionBytes !== revisionBytes) {
+      ids ??= idsOf(context);
+      around = { ...partsAround(ids, term, revisionBytes), term, revisionBytes };
+    }
+    writer.bytes(around.start);
+    writeVarint(writer, revision);
+    writer.bytes(around.end);
+  };
+}
+
+/** The parts of a header before its revision, which takes so many bytes, and after it. */
+function partsAround(
+  ids: Uint8Array,
+  term: number,
+  revisionBytes: number,
+): { readonly start: Uint8Array; readonly end: Uint8Array } {
+  const end = written((writer) => writeNumber(writer, 0x20, term));
+  const start = written((writer) => {
+    writer.u8(0x0a);
+    writer.u8(ids.length + 1 + revisionBytes + end.length);
+    writer.bytes(ids);
+    writer.u8(0x18);
+  });
+  return { start, end };
+}
+
+function idsOf(context: EtcdContext): Uint8Array {
+  const { cluster_id, member_id } = headerOf(context);
+  return written((writer) => {
+    writer.u8(0x08);
+    writeVarint(writer, cluster_id);
+    writer.u8(0x10);
+    writeVarint(writer, member_id);
+  });
+}

@@ -1,0 +1,49 @@
+/** Keys, ranges and leases as both sides have them. */
+import { successor } from "../../lib/key_order.ts";
+import type { KeyRange, KeyState } from "../../wire/mod.ts";
+import { isPayloadMark } from "../../wire/mod.ts";
+import { etcdError } from "./errors.ts";
+import type { KeyValue, PutRequest } from "./proto/kv_messages.ts";
+import type { Id } from "./proto/schema.ts";
+
+/** The range from `key` up to `end`: without an end the key alone, and with a zero byte as its end all that follow. Throws where there is no key. */
+export function rangeOf(key: Uint8Array, end: Uint8Array): KeyRange {
+  if (key.length === 0) throw etcdError("emptyKey");
+  if (end.length === 0) return { start: key, end: successor(key) };
+  return { start: key, end: isZero(end) ? null : end };
+}
+
+function isZero(end: Uint8Array): boolean {
+  return end.length === 1 && end[0] === 0;
+}
+
+export function keyValueOf(key: Uint8Array, state: KeyState, { keysOnly = false } = {}): KeyValue {
+  return {
+    key,
+    create_revision: state.createRevision,
+    mod_revision: state.modRevision,
+    version: state.version,
+    value: keysOnly ? noBytes : state.value,
+    lease: state.lease,
+  };
+}
+
+export const noBytes: Uint8Array = new Uint8Array(0);
+
+/** The number of a lease here; 0 for none. Throws where no lease could have it. */
+export function leaseOf(id: Id): number {
+  if (typeof id === "number" && id >= 0 && !isPayloadMark(id)) return id;
+  throw etcdError("leaseNotFound");
+}
+
+/** Throws what etcd says about a put that it would not begin. */
+export function checkPut({ key, value, lease, ignore_value, ignore_lease }: PutRequest): void {
+  if (key.length === 0) throw etcdError("emptyKey");
+  if (ignore_value && value.length > 0) throw etcdError("valueProvided");
+  if (ignore_lease && lease !== 0) throw etcdError("leaseProvided");
+}
+
+/** The key as a text, in which the order of bytes is that of characters. */
+export function textOf(key: Uint8Array): string {
+  return Buffer.from(key.buffer, key.byteOffset, key.length).toString("latin1");
+}

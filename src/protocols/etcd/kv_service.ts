@@ -1,0 +1,153 @@
+/** The KV service of etcd: one key, a range, or a transaction. */
+import type { ByteWriter } from "../../lib/byte_writer.ts";
+import {
+  readGetAnswer,
+  readRangeAnswer,
+  writeDelete,
+  writeDeleteRange,
+  writeGet,
+  writePut,
+  writeRange,
+  writeTxnQuery,
+} from "../../wire/mod.ts";
+import { callRoute } from "../rest/inner_call.ts";
+import { isRecord } from "../../lib/json.ts";
+import { done, readKey, runTogether, written } from "./commands.ts";
+import { type EtcdContext, headerOf } from "./context.ts";
+import { etcdError } from "./errors.ts";
+import { fastPut, fastRange } from "./fast_calls.ts";
+import { checkPut, keyValueOf, leaseOf, rangeOf } from "./key_values.ts";
+import {
+  CompactionRequest,
+  CompactionResponse,
+  DeleteRangeRequest,
+  DeleteRangeResponse,
+  type KeyValue,
+  PutRequest,
+  PutResponse,
+  RangeRequest,
+  RangeResponse,
+  TxnRequest,
+  TxnResponse,
+} from "./proto/kv_messages.ts";
+import { RangeReader, readRange } from "./ranges.ts";
+import { type Rpc, unary } from "./rpc.ts";
+import { requestTimeoutMs, type StoreAccess } from "./store_access.ts";
+import { runTxn } from "./txn.ts";
+
+export function kvService(): readonly Rpc[] {
+  const range = unary(
+    ["/etcdserverpb.KV/Range", "/v3/kv/range"],
+    RangeRequest,
+    RangeResponse,
+    async (request, { context }) => {
+      // Outside of transactions a revision below 0 is no revision.
+      const { revision, ...found } = await readRange(context.store, {
+        ...request,
+        revision: Math.max(0, request.revision),
+      });
+      return { header: headerOf(context, revision), ...found };
+    },
+  );
+  const put = unary(["/etcdserverpb.KV/Put", "/v3/kv/put"], PutRequest, PutResponse, async (request, { context }) => {
+    const { revision, previous } = await putKey(context.store, request);
+    return { header: headerOf(context, revision), prev_kv: request.prev_kv ? previous : null };
+  });
+  const remove = unary(
+    ["/etcdserverpb.KV/DeleteRange", "/v3/kv/deleterange"],
+    DeleteRangeRequest,
+    DeleteRangeResponse,
+    async (request, { context }) => {
+      const { revision, deleted, previous } = await deleteKeys(context.store, request);
+      return { header: headerOf(context, revision), deleted, prev_kvs: previous };
+    },
+  );
+  const txn = unary(["/etcdserverpb.KV/Txn", "/v3/kv/txn"], TxnRequest, TxnResponse, async (request, { context }) => {
+    const { revision, ...answer } = await runTxn(context, request);
+    return { ...answer, header: headerOf(context, revision) };
+  });
+  const compaction = unary(
+    ["/etcdserverpb.KV/Compact", "/v3/kv/compaction"],
+    CompactionRequest,
+    CompactionResponse,
+    async (request, { context }) => ({ header: headerOf(context, await compact(context, request.revision)) }),
+  );
+  return [{ ...range, fast: fastRange() }, { ...put, fast: fastPut() }, remove, txn, compaction];
+}
+
+interface PutOutcome {
+  readonly revision: number;
+  /** What the key was before, where that was asked for. */
+  readonly previous: KeyValue | null;
+}
+
+async function putKey(store: StoreAccess, request: PutRequest): Promise<PutOutcome> {
+  checkPut(request);
+  if (request.ignore_value || request.ignore_lease) return putOver(store, request);
+  const { key, value } = request;
+  const put = { key, value, lease: leaseOf(request.lease), ifRevision: null };
+  if (!request.prev_kv)
+    return { revision: done(await store.run((writer) => writePut(writer, put))).revision, previous: null };
+  const { revision, answers } = await runTogether(store, [
+    (branch) =>
+      writeTxnQuery(
+        branch,
+        written((writer) => writeGet(writer, key)),
+      ),
+    (branch) => writePut(branch, put),
+  ]);
+  const previous = answers[0] === undefined ? null : readGetAnswer(answers[0]).state;
+  return { revision, previous: previous === null ? null : keyValueOf(key, previous) };
+}
+
+/** A put that keeps a part of what the key is: written on the condition that it still is that. */
+async function putOver(store: StoreAccess, request: PutRequest): Promise<PutOutcome> {
+  const { key, ignore_value, ignore_lease } = request;
+  const leaseWanted = leaseOf(request.lease);
+  for (;;) {
+    const { state } = await readKey(store, key);
+    if (state === null) throw etcdError("keyNotFound");
+    const value = ignore_value ? state.value : request.value;
+    const lease = ignore_lease ? state.lease : leaseWanted;
+    const result = await store.run((writer) => writePut(writer, { key, value, lease, ifRevision: state.modRevision }));
+    // A lease that ended takes the key along, so the next look at it decides.
+    if (result.status === "preconditionFailed" || (ignore_lease && result.status === "leaseNotFound")) continue;
+    return { revision: done(result).revision, previous: keyValueOf(key, state) };
+  }
+}
+
+interface DeleteOutcome {
+  readonly revision: number;
+  readonly deleted: number;
+  readonly previous: readonly KeyValue[];
+}
+
+export async function deleteKeys(
+  store: StoreAccess,
+  { key, range_end, prev_kv }: DeleteRangeRequest,
+): Promise<DeleteOutcome> {
+  const range = rangeOf(key, range_end);
+  const remove = (writer: ByteWriter): void => {
+    if (range_end.length === 0) writeDelete(writer, { key, ifRevision: null });
+    else writeDeleteRange(writer, range);
+  };
+  if (!prev_kv) {
+    const { revision, changed } = done(await store.run(remove));
+    return { revision, deleted: changed, previous: [] };
+  }
+  const query = written((writer) => writeRange(writer, { ...range, limit: null, keysOnly: false }));
+  const { revision, answers, deleted } = await runTogether(store, [(branch) => writeTxnQuery(branch, query), remove]);
+  const found = answers[0] === undefined ? null : readRangeAnswer(answers[0]);
+  if (found?.more === false)
+    return { revision, deleted, previous: found.items.map((item) => keyValueOf(item.key, item.state)) };
+  // There were more than one answer holds: they are read as they were just before.
+  const before = new RangeReader(store, "linearizable", revision - 1);
+  return { revision, deleted, previous: (await before.items(range, { limit: null, keysOnly: false })).kvs };
+}
+
+/** Forgets what only revisions below `revision` show. Returns the revision of the store. */
+async function compact({ service, user }: EtcdContext, revision: number): Promise<number> {
+  if (revision <= 0) throw etcdError("compacted");
+  const answer = await callRoute(service, { path: "/v1/compact", body: { revision }, caller: user }, requestTimeoutMs);
+  return isRecord(answer) ? Number(answer["revision"]) : revision;
+}

@@ -1,0 +1,40 @@
+/** The Lock service of etcd. Its locks exclude those that `etcdctl lock` and the clients' own libraries take under the same name. */
+import { headerOf } from "./context.ts";
+import { EtcdError } from "./errors.ts";
+import { noBytes } from "./key_values.ts";
+import { deleteKeys } from "./kv_service.ts";
+import { LockRequest, LockResponse, UnlockRequest, UnlockResponse } from "./proto/cluster_messages.ts";
+import { enqueue, Presence, queueCall, waitForTurn } from "./queue_keys.ts";
+import type { Rpc } from "./rpc.ts";
+import { grpcCodes } from "../../net/http2/mod.ts";
+
+export function lockService(): readonly Rpc[] {
+  return [
+    queueCall(
+      ["/v3lockpb.Lock/Lock", "/v3/lock/lock"],
+      LockRequest,
+      LockResponse,
+      async ({ name, lease }, { context, onGone }) => {
+        const presence = new Presence();
+        onGone(presence.leave);
+        const place = await enqueue(context.store, name, { lease, value: noBytes });
+        if (!(await waitForTurn(context, name, { place, presence }))) throw sessionExpired();
+        return { header: headerOf(context), key: place.key };
+      },
+    ),
+    queueCall(
+      ["/v3lockpb.Lock/Unlock", "/v3/lock/unlock"],
+      UnlockRequest,
+      UnlockResponse,
+      async ({ key }, { context }) => {
+        const { revision } = await deleteKeys(context.store, { key, range_end: noBytes, prev_kv: false });
+        return { header: headerOf(context, revision) };
+      },
+    ),
+  ];
+}
+
+/** The lease of a contender ended while it waited, and its key with it. */
+export function sessionExpired(): EtcdError {
+  return new EtcdError(grpcCodes.unknown, "mutex: session is expired");
+}

@@ -1,0 +1,244 @@
+/** The Maintenance service of etcd, as far as a store in memory needs any. */
+import { createHash } from "node:crypto";
+import { ByteWriter } from "../../lib/byte_writer.ts";
+import { crc32 } from "../../lib/checksum.ts";
+import { paddingAfter } from "../../storage/padded_snapshot.ts";
+import { compactedRevision } from "./commands.ts";
+import { type EtcdContext, headerOf } from "./context.ts";
+import { EtcdError, etcdError, statusOfError } from "./errors.ts";
+import {
+  AlarmRequest,
+  AlarmResponse,
+  DefragmentRequest,
+  DefragmentResponse,
+  DowngradeRequest,
+  DowngradeResponse,
+  HashKVRequest,
+  HashKVResponse,
+  HashRequest,
+  HashResponse,
+  MoveLeaderRequest,
+  MoveLeaderResponse,
+  SnapshotRequest,
+  SnapshotResponse,
+  StatusRequest,
+  StatusResponse,
+} from "./proto/cluster_messages.ts";
+import type { MessageOf } from "./proto/schema.ts";
+import { grpcCodes } from "../../net/http2/mod.ts";
+import { ensureRoot } from "./permission.ts";
+import { RangeReader } from "./ranges.ts";
+import { type Rpc, type Sink, streaming, type StreamReceiver, unary } from "./rpc.ts";
+
+/** The version of etcd whose API this is: clients ask for it before they use what is newer. */
+export const etcdVersion = "3.4.37";
+
+/** While the client has so much unread, the snapshot waits. Bytes. */
+const unreadBytesMax = 1024 * 1024;
+const alarmActions = { activate: 1 } as const;
+
+export function maintenanceService(): readonly Rpc[] {
+  return [
+    unary(
+      ["/etcdserverpb.Maintenance/Status", "/v3/maintenance/status"],
+      StatusRequest,
+      StatusResponse,
+      async (_, { context }) => statusOf(context),
+    ),
+    unary(
+      ["/etcdserverpb.Maintenance/Alarm", "/v3/maintenance/alarm"],
+      AlarmRequest,
+      AlarmResponse,
+      async ({ action }, { context }) => {
+        if (action === alarmActions.activate)
+          throw notHere("alarms are raised by nothing here, so none can be activated");
+        return { header: headerOf(context), alarms: [] };
+      },
+    ),
+    // Memory of deleted values is used again at once, and the log gives its pages back as it is compacted.
+    unary(
+      ["/etcdserverpb.Maintenance/Defragment", "/v3/maintenance/defragment"],
+      DefragmentRequest,
+      DefragmentResponse,
+      async (_, { context }) => {
+        await ensureRoot(context);
+        return { header: headerOf(context) };
+      },
+    ),
+    unary(
+      ["/etcdserverpb.Maintenance/Hash", "/v3/maintenance/hash"],
+      HashRequest,
+      HashResponse,
+      async (_, { context }) => {
+        const { revision, ...found } = await hashAt(context, 0);
+        return { header: headerOf(context, revision), hash: found.hash };
+      },
+    ),
+    unary(
+      ["/etcdserverpb.Maintenance/HashKV", "/v3/maintenance/hashkv"],
+      HashKVRequest,
+      HashKVResponse,
+      async (request, { context }) => {
+        const { revision, ...found } = await hashAt(context, request.revision);
+        return { header: headerOf(context, revision), ...found };
+      },
+    ),
+    unary(
+      ["/etcdserverpb.Maintenance/MoveLeader", "/v3/maintenance/transfer-leadership"],
+      MoveLeaderRequest,
+      MoveLeaderResponse,
+      async ({ targetID }, { context }) => {
+        await ensureRoot(context);
+        await moveLeader(context, Number(targetID));
+        return { header: headerOf(context) };
+      },
+    ),
+    unary(
+      ["/etcdserverpb.Maintenance/Downgrade", "/v3/maintenance/downgrade"],
+      DowngradeRequest,
+      DowngradeResponse,
+      async () => {
+        throw notHere("a cluster goes back to an older proa as docs/operating/upgrading.md says");
+      },
+    ),
+    streaming(
+      ["/etcdserverpb.Maintenance/Snapshot", "/v3/maintenance/snapshot"],
+      SnapshotRequest,
+      SnapshotResponse,
+      ({ context }, sink) => {
+        return new SnapshotSender(context, sink);
+      },
+    ),
+  ];
+}
+
+function notHere(reason: string): EtcdError {
+  return new EtcdError(grpcCodes.unimplemented, `etcdserver: ${reason}`);
+}
+
+function statusOf(context: EtcdContext): Partial<MessageOf<typeof StatusResponse>> {
+  const { node, group: wanted } = context.service;
+  const group = node.hosts(wanted) ? wanted : 0;
+  const status = node.status(group);
+  const { memory } = node.metrics(group);
+  return {
+    header: headerOf(context),
+    version: etcdVersion,
+    dbSize: memory.values + memory.history,
+    dbSizeInUse: memory.values,
+    leader: status.leader ?? 0,
+    raftIndex: status.commit_index,
+    raftAppliedIndex: status.applied_index,
+    raftTerm: status.term,
+    errors: status.leader === null ? [etcdError("noLeader").message] : [],
+    isLearner: status.members.learners.includes(node.id),
+  };
+}
+
+async function moveLeader({ service: { node, group } }: EtcdContext, target: number): Promise<void> {
+  if (!node.hosts(group)) throw etcdError("notLeader");
+  const { members, role } = node.status(group);
+  if (role !== "leader") throw etcdError("notLeader");
+  if (!members.voters.includes(target)) throw etcdError("badLeaderTransferee");
+  if (target === node.id) return;
+  const outcome = await new Promise<Parameters<Parameters<typeof node.transferLeader>[2]>[0]>((resolve) => {
+    node.transferLeader(group, target, resolve);
+  });
+  if (outcome.kind === "transferred") return;
+  throw outcome.kind === "timedOut" ? etcdError("timeout") : etcdError("leaderChanged");
+}
+
+/** A digest of all keys as they are at a revision on this node: the same on every node. */
+async function hashAt(
+  context: EtcdContext,
+  asked: number,
+): Promise<{
+  readonly revision: number;
+  readonly hash: number;
+  readonly compact_revision: number;
+  readonly hash_revision: number;
+}> {
+  const { store } = context;
+  const { revision } = headerOf(context);
+  const at = asked <= 0 ? revision : asked;
+  const reader = new RangeReader(store, "stale", at);
+  const writer = new ByteWriter(64 * 1024);
+  let hash = 0;
+  for await (const { items } of reader.pages(
+    { start: Uint8Array.of(0), end: null },
+    { limit: null, keysOnly: false },
+  )) {
+    for (const { key, state } of items) {
+      writer.reset();
+      for (const number of [key.length, state.createRevision, state.modRevision, state.version, state.lease])
+        writer.u53(number);
+      writer.bytes(key);
+      hash = crc32(state.value, crc32(writer.peek(), hash));
+    }
+  }
+  return { revision, hash, hash_revision: at, compact_revision: await compactedRevision(store, "stale") };
+}
+
+/** Sends the store as the file that `proa snapshot restore` takes, in the form in which tools of etcd keep one. */
+class SnapshotSender implements StreamReceiver<unknown> {
+  private isGone = false;
+  private wake: (() => void) | null = null;
+
+  constructor(
+    private readonly context: EtcdContext,
+    private readonly sink: Sink<Partial<MessageOf<typeof SnapshotResponse>>>,
+  ) {}
+
+  message(): void {
+    this.run().catch((error: unknown) => {
+      const status = statusOfError(error, this.context.user);
+      if (status === null) throw error;
+      this.sink.end(status);
+    });
+  }
+
+  ended(): void {
+    // The one request says it all.
+  }
+
+  drained(): void {
+    this.wake?.();
+  }
+
+  cancelled(): void {
+    this.isGone = true;
+    this.wake?.();
+  }
+
+  private async run(): Promise<void> {
+    await ensureRoot(this.context); // it holds the digests of all passwords
+    const { snapshots, node, group, space } = this.context.service;
+    if (!node.hosts(group))
+      throw new EtcdError(grpcCodes.unavailable, `etcdserver: this node does not have the space ${space}`);
+    const snapshot = await snapshots.open(group);
+    const hash = createHash("sha256");
+    let sentBytes = 0;
+    const send = (blob: Uint8Array, remaining_bytes: number): void => {
+      hash.update(blob);
+      sentBytes += blob.length;
+      this.sink.send({ header: headerOf(this.context), blob, remaining_bytes, version: etcdVersion });
+    };
+    const stream = snapshot.stream().getReader();
+    for (let next = await stream.read(); !next.done; next = await stream.read()) {
+      send(next.value, 1); // nobody knows how much there is
+      while (this.sink.unreadBytes > unreadBytesMax && !this.gone) await this.room();
+      if (this.gone) return stream.cancel();
+    }
+    send(paddingAfter(sentBytes), 1);
+    this.sink.send({ header: headerOf(this.context), blob: hash.digest(), remaining_bytes: 0, version: etcdVersion });
+    this.sink.end();
+  }
+
+  private get gone(): boolean {
+    return this.isGone;
+  }
+
+  private room(): Promise<void> {
+    return new Promise((resolve) => (this.wake = resolve));
+  }
+}

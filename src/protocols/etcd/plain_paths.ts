@@ -1,0 +1,56 @@
+/** What the port answers to a plain `GET`, beside the calls of the API: what balancers, scripts and Prometheus ask etcd for. */
+import { answerAs } from "../rest/inner_call.ts";
+import type { ServiceContext } from "../rest/request/exchange.ts";
+import { ServerResponse } from "../../net/http/response.ts";
+import type { ServerRequest } from "../../net/http/types.ts";
+import { ProaError } from "../../lib/errors.ts";
+import { statusOfError } from "./errors.ts";
+import { errorAnswer, wrongMethod } from "./json_gateway.ts";
+import { etcdVersion } from "./maintenance_service.ts";
+import type { ContextOf } from "./rpc.ts";
+import { requestTimeoutMs } from "./store_access.ts";
+
+const json = { "content-type": "application/json" };
+const text = { "content-type": "text/plain; charset=utf-8" };
+
+type Answer = (request: ServerRequest) => ServerResponse | Promise<ServerResponse>;
+
+export class PlainPaths {
+  private readonly answers: ReadonlyMap<string, Answer> = new Map<string, Answer>([
+    ["/version", () => new ServerResponse(JSON.stringify(versions), { headers: json })],
+    ["/health", () => this.health()],
+    ["/metrics", (request) => this.metrics(request)],
+  ]);
+
+  constructor(
+    private readonly service: ServiceContext,
+    private readonly contextOf: ContextOf,
+  ) {}
+
+  answer(request: ServerRequest, path: string): ServerResponse | Promise<ServerResponse> {
+    const found = this.answers.get(path);
+    if (found === undefined) return new ServerResponse("404 page not found\n", { status: 404, headers: text });
+    return request.method === "GET" || request.method === "HEAD" ? found(request) : wrongMethod("GET");
+  }
+
+  private health(): ServerResponse {
+    const isHealthy = this.service.node.view(0).ready;
+    const body = JSON.stringify({ health: String(isHealthy) });
+    return new ServerResponse(body, { status: isHealthy ? 200 : 503, headers: json });
+  }
+
+  /** Those of the service port, for the same clients. */
+  private async metrics(request: ServerRequest): Promise<ServerResponse> {
+    const { headers, client } = request;
+    const { user: caller } = this.contextOf({ client, metadata: (name) => headers.get(name) });
+    try {
+      return await answerAs(this.service, request, { path: "/metrics", caller }, requestTimeoutMs);
+    } catch (error) {
+      const status = error instanceof ProaError ? statusOfError(error, caller) : null;
+      if (status === null) throw error;
+      return errorAnswer(status);
+    }
+  }
+}
+
+const versions = { etcdserver: etcdVersion, etcdcluster: "3.4.0" };

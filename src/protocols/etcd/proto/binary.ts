@@ -1,0 +1,183 @@
+/** The bytes of messages, in both directions. Fields that are not known are passed over, as newer clients may send them. */
+import { ByteWriter } from "../../../lib/byte_writer.ts";
+import { CorruptError } from "../../../lib/errors.ts";
+import { emptyValue, type Fields, type Id, type MessageOf, type MessageType, type NamedField } from "./schema.ts";
+
+/** How the value of a field is cut out. */
+const wireTypes = { varint: 0, fixed64: 1, bytes: 2, fixed32: 5 } as const;
+/** Messages in messages beyond this depth are refused: transactions nest as deep as a client likes. */
+const depthMax = 100;
+
+/** Reads a whole message; bytes are views. Throws {@link CorruptError}. */
+export function decodeMessage<F extends Fields>(type: MessageType<F>, source: Uint8Array): MessageOf<MessageType<F>> {
+  return new Decoder(source).message(type, source.length, 0) as MessageOf<MessageType<F>>;
+}
+
+class Decoder {
+  private at = 0;
+
+  constructor(private readonly source: Uint8Array) {}
+
+  message(type: MessageType<Fields>, end: number, depth: number): Record<string, unknown> {
+    if (depth > depthMax) throw new CorruptError("messages in messages without end");
+    const found: Record<string, unknown> = {};
+    for (const field of type.list) found[field.name] = emptyValue(field);
+    while (this.at < end) {
+      const tag = this.number();
+      const field = type.byNumber[Math.floor(tag / 8)];
+      if (field === undefined) this.skip(tag % 8);
+      else this.field(found, field, tag % 8, depth);
+    }
+    if (this.at !== end) throw new CorruptError("a field that is longer than its message");
+    return found;
+  }
+
+  private field(found: Record<string, unknown>, field: NamedField, wireType: number, depth: number): void {
+    const { name, kind, isRepeated } = field;
+    const isVarint = kind !== "bytes" && kind !== "string" && kind !== "message";
+    if (isVarint && isRepeated && wireType === wireTypes.bytes) {
+      const end = this.length();
+      while (this.at < end) (found[name] as unknown[]).push(this.value(field, depth));
+      return;
+    }
+    if (wireType !== (isVarint ? wireTypes.varint : wireTypes.bytes))
+      throw new CorruptError(`a ${name} of another type`);
+    const value = this.value(field, depth);
+    if (isRepeated) (found[name] as unknown[]).push(value);
+    else found[name] = value;
+  }
+
+  private value({ kind, message: type }: NamedField, depth: number): unknown {
+    switch (kind) {
+      case "bytes":
+        return this.bytes();
+      case "string":
+        return Buffer.from(this.bytes()).toString("utf8");
+      case "bool":
+        return this.number() !== 0;
+      case "int64": {
+        const value = this.id();
+        return typeof value === "number" ? value : value > 0n ? Number.MAX_SAFE_INTEGER : Number.MIN_SAFE_INTEGER;
+      }
+      case "id":
+        return this.id();
+      case "uint32":
+      case "enum":
+        return this.number();
+      case "message": {
+        const end = this.length();
+        return type === null ? null : this.message(type(), end, depth + 1);
+      }
+    }
+  }
+
+  private bytes(): Uint8Array {
+    const end = this.length();
+    const start = this.at;
+    this.at = end;
+    return this.source.subarray(start, end);
+  }
+
+  /** Where what follows ends. */
+  private length(): number {
+    const length = this.number();
+    const end = this.at + length;
+    if (end > this.source.length) throw new CorruptError("truncated");
+    return end;
+  }
+
+  private skip(wireType: number): void {
+    if (wireType === wireTypes.varint) this.id();
+    else if (wireType === wireTypes.bytes) this.bytes();
+    else if (wireType === wireTypes.fixed64) this.at += 8;
+    else if (wireType === wireTypes.fixed32) this.at += 4;
+    else throw new CorruptError("a field of no type");
+    if (this.at > this.source.length) throw new CorruptError("truncated");
+  }
+
+  /** A varint without a sign; beyond 2^53 it loses digits. */
+  private number(): number {
+    const { source } = this;
+    let value = 0;
+    for (let factor = 1, count = 0; count < 10; factor *= 128, count++) {
+      const byte = source[this.at++];
+      if (byte === undefined) throw new CorruptError("truncated");
+      value += (byte & 0x7f) * factor;
+      if (byte < 0x80) return value;
+    }
+    throw new CorruptError("a number without end");
+  }
+
+  /** A varint with a sign. */
+  private id(): Id {
+    const start = this.at;
+    const value = this.number();
+    if (value <= Number.MAX_SAFE_INTEGER) return value;
+    let exact = 0n;
+    for (let at = start; at < this.at; at++) exact |= BigInt((this.source[at] ?? 0) & 0x7f) << BigInt(7 * (at - start));
+    const signed = BigInt.asIntN(64, exact);
+    return signed >= BigInt(Number.MIN_SAFE_INTEGER) && signed < 0n ? Number(signed) : signed;
+  }
+}
+
+/** Appends a message. Fields that are left out, or hold what they hold when nothing is sent, take no bytes. */
+export function writeMessage<F extends Fields>(
+  writer: ByteWriter,
+  type: MessageType<F>,
+  value: Partial<MessageOf<MessageType<F>>>,
+): void {
+  const values: Readonly<Record<string, unknown>> = value;
+  for (const field of type.list) {
+    const content = values[field.name];
+    if (content === undefined || content === null) continue;
+    if (field.isRepeated) for (const item of content as readonly unknown[]) writeField(writer, field, item);
+    else if (!isEmpty(content)) writeField(writer, field, content);
+  }
+}
+
+function isEmpty(value: unknown): boolean {
+  return value === 0 || value === false || value === "" || (value instanceof Uint8Array && value.length === 0);
+}
+
+function writeField(writer: ByteWriter, { number, kind, message: type }: NamedField, value: unknown): void {
+  switch (kind) {
+    case "bytes":
+      return writeBytes(writer, number, value as Uint8Array);
+    case "string":
+      return writeBytes(writer, number, Buffer.from(value as string));
+    case "message": {
+      const content = new ByteWriter(64);
+      if (type !== null) writeMessage(content, type(), value as Record<string, unknown>);
+      return writeBytes(writer, number, content.peek());
+    }
+    default:
+      writeVarint(writer, number * 8);
+      writeVarint(writer, typeof value === "boolean" ? 1 : (value as Id));
+  }
+}
+
+export function writeBytes(writer: ByteWriter, number: number, value: Uint8Array): void {
+  writeVarint(writer, number * 8 + wireTypes.bytes);
+  writeVarint(writer, value.length);
+  writer.bytes(value);
+}
+
+/** Appends a number as it stands on the wire; one below zero takes ten bytes. */
+export function writeVarint(writer: ByteWriter, value: Id): void {
+  if (typeof value === "bigint" || value < 0) {
+    let rest = BigInt.asUintN(64, BigInt(value));
+    for (; rest >= 128n; rest >>= 7n) writer.u8(Number(rest & 0x7fn) | 0x80);
+    return writer.u8(Number(rest));
+  }
+  let rest = value;
+  for (; rest > 0x7fff_ffff; rest = Math.floor(rest / 128)) writer.u8((rest % 128) | 0x80);
+  for (; rest >= 128; rest >>>= 7) writer.u8((rest & 0x7f) | 0x80);
+  writer.u8(rest);
+}
+
+/** The bytes that {@link writeVarint} appends for a number from 0. */
+export function varintBytes(value: number): number {
+  let count = 1;
+  for (let rest = value; rest >= 128; rest = Math.floor(rest / 128)) count++;
+  return count;
+}

@@ -1,0 +1,177 @@
+/**
+ * What locks and elections have in common, as clients of etcd do it themselves: each contender has a key under a name, on its lease, and
+ * the oldest of these keys has its turn.
+ */
+import { grpcCodes } from "../../net/http2/mod.ts";
+import { ByteReader } from "../../lib/byte_reader.ts";
+import { ProaError } from "../../lib/errors.ts";
+import { prefixEnd, successor } from "../../lib/key_order.ts";
+import {
+  type ChangesAnswer,
+  readChangesAnswer,
+  readGetAnswer,
+  readTxnResult,
+  writeDelete,
+  writeGet,
+  writePut,
+  writeTxn,
+  writeTxnQuery,
+} from "../../wire/mod.ts";
+import type { KeyRange } from "../../wire/mod.ts";
+import { done, written } from "./commands.ts";
+import type { EtcdContext } from "./context.ts";
+import { EtcdError, statusOfError } from "./errors.ts";
+import { leaseOf, noBytes } from "./key_values.ts";
+import { grant } from "./lease_service.ts";
+import type { KeyValue } from "./proto/kv_messages.ts";
+import type { Fields, Id, MessageType } from "./proto/schema.ts";
+import { RangeReader } from "./ranges.ts";
+import { type Handle, unary, type UnaryRpc } from "./rpc.ts";
+import type { StoreAccess } from "./store_access.ts";
+
+/** How long the lease of a contender lasts that brings none, as with etcd. Seconds. */
+const ttl = 60;
+/** How long one wait for a change lasts, at most. Milliseconds. */
+const waitMs = 60_000;
+
+/**
+ * A call with one message each way. In etcd these services are clients of the others: an error that they get has the code UNKNOWN when they
+ * pass it on, and its text.
+ */
+export function queueCall<Q extends Fields, S extends Fields>(
+  paths: readonly [string, ...string[]],
+  request: MessageType<Q>,
+  response: MessageType<S>,
+  handle: Handle<Q, S>,
+): UnaryRpc {
+  return unary(paths, request, response, async (message, call) => {
+    try {
+      return await handle(message, call);
+    } catch (error) {
+      throw passedOn(error, call.context);
+    }
+  });
+}
+
+export function passedOn(error: unknown, { user }: EtcdContext): unknown {
+  const status = statusOfError(error, user);
+  return status === null ? error : new EtcdError(grpcCodes.unknown, status.message);
+}
+
+/** Whether the client of a call is still there. To be made before anything is waited for. */
+export class Presence {
+  isGone = false;
+  private wake: () => void = () => undefined;
+
+  readonly leave = (): void => {
+    this.isGone = true;
+    this.wake();
+  };
+
+  /** The next changes of a range after `revision`; null where the client leaves, or nothing happens for long. */
+  changes({ poll, user: caller }: EtcdContext, range: KeyRange, revision: number): Promise<ChangesAnswer | null> {
+    if (this.isGone) return Promise.resolve(null);
+    const from = { revision: revision + 1, skip: 0 };
+    const query = { kind: "changes", from, only: null, previous: false, ...range } as const;
+    return new Promise((resolve, reject) => {
+      const cancel = poll({ query, timeoutMs: waitMs, caller }, (outcome) => {
+        if (outcome.kind === "failed") reject(outcome.error);
+        else resolve(readChangesAnswer(new Uint8Array(outcome.body)));
+      });
+      this.wake = () => {
+        cancel();
+        resolve(null);
+      };
+    });
+  }
+}
+
+/** A key in a queue. */
+export interface Place {
+  readonly key: Uint8Array;
+  /** The revision that created it. */
+  readonly revision: number;
+  readonly lease: number;
+  /** What it held before; null where it is new. */
+  readonly valueBefore: Uint8Array | null;
+  /** That of the store when the place was taken, or found. */
+  readonly storeRevision: number;
+}
+
+/** Takes the last place in the queue. A lease has one place in each, which it keeps; a client without a lease gets one. */
+export async function enqueue(
+  store: StoreAccess,
+  name: Uint8Array,
+  wanted: { readonly lease: Id; readonly value: Uint8Array },
+): Promise<Place> {
+  const lease = wanted.lease === 0 ? (await grant(store, { TTL: ttl, ID: 0 })).ID : leaseOf(wanted.lease);
+  const key = Buffer.concat([queueOf(name).start, Buffer.from(lease.toString(16))]);
+  const then = written((writer) => writePut(writer, { key, value: wanted.value, lease, ifRevision: null }));
+  const otherwise = written((writer) =>
+    writeTxnQuery(
+      writer,
+      written((query) => writeGet(query, key)),
+    ),
+  );
+  const compare = [{ key, target: "create_revision", relation: "=", operand: 0 }] as const;
+  const result = done(await store.run((writer) => writeTxn(writer, { compare, then, else: otherwise })));
+  const [found] = readTxnResult(result.body ?? noBytes).operations;
+  const before = found?.kind === "query" ? readGetAnswer(new ByteReader(found.answer)).state : null;
+  const { revision: storeRevision } = result;
+  return {
+    key,
+    lease,
+    revision: before?.createRevision ?? storeRevision,
+    valueBefore: before?.value ?? null,
+    storeRevision,
+  };
+}
+
+/**
+ * Resolves once every older key of the queue is gone: true. False where the client leaves before that, or its key is lost; the key is
+ * deleted then.
+ */
+export async function waitForTurn(
+  context: EtcdContext,
+  name: Uint8Array,
+  { place, presence }: { readonly place: Place; readonly presence: Presence },
+): Promise<boolean> {
+  for (;;) {
+    const { queue, revision } = await contenders(context.store, name);
+    if (!queue.some(({ create_revision }) => create_revision === place.revision)) return false;
+    const before = queue.filter(({ create_revision }) => create_revision < place.revision).at(-1);
+    if (before === undefined && !presence.isGone) return true;
+    if (before !== undefined) await changesOf(context, before.key, { revision, presence });
+    if (!presence.isGone) continue;
+    await context.store.run((writer) => writeDelete(writer, { key: place.key, ifRevision: null }));
+    return false;
+  }
+}
+
+async function changesOf(
+  context: EtcdContext,
+  key: Uint8Array,
+  { revision, presence }: { readonly revision: number; readonly presence: Presence },
+): Promise<void> {
+  try {
+    await presence.changes(context, { start: key, end: successor(key) }, revision);
+  } catch (error) {
+    if (!(error instanceof ProaError) || error.code !== "COMPACTED") throw error; // else the next look tells
+  }
+}
+
+/** All keys of a queue, the oldest first, and the revision at which they are that. */
+export async function contenders(
+  store: StoreAccess,
+  name: Uint8Array,
+): Promise<{ readonly queue: readonly KeyValue[]; readonly revision: number }> {
+  const reader = new RangeReader(store, "linearizable", null);
+  const { kvs } = await reader.items(queueOf(name), { limit: null, keysOnly: false });
+  return { queue: [...kvs].sort((a, b) => a.create_revision - b.create_revision), revision: reader.revision };
+}
+
+/** The keys of all contenders for `name`. */
+export function queueOf(name: Uint8Array): KeyRange {
+  const start = Buffer.concat([name, Buffer.from("/")]);
+  return { start, end: prefixEnd(start) };
+}

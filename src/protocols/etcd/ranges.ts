@@ -1,0 +1,211 @@
+/** How ranges are read as etcd has them: sorted, filtered, counted, and whole, however many pages that takes. */
+import type { ByteWriter } from "../../lib/byte_writer.ts";
+import { successor } from "../../lib/key_order.ts";
+import type { KeyRange, RangeItem } from "../../wire/mod.ts";
+import { readCountAnswer, readGetAnswer, readRangeAnswer, writeCount, writeGetAt, writeRange } from "../../wire/mod.ts";
+import { EtcdError, etcdError } from "./errors.ts";
+import { keyValueOf, rangeOf } from "./key_values.ts";
+import type { KeyValue, RangeRequest, RangeResponse } from "./proto/kv_messages.ts";
+import { sortOrders, sortTargets } from "./proto/kv_messages.ts";
+import { grpcCodes } from "../../net/http2/mod.ts";
+import type { StoreAccess } from "./store_access.ts";
+
+/** The most that one answer may hold: all of it is in memory until the client has read it. Bytes. */
+const answerBytesMax = 512 * 1024 * 1024;
+/** How many values are asked for at once when the keys are known. */
+const valuesAtOnce = 32;
+
+export type FoundRange = Omit<RangeResponse, "header"> & { readonly revision: number };
+
+/** Throws what etcd says about a request that it would not begin. */
+export function checkRange(request: RangeRequest): void {
+  if (request.key.length === 0) throw etcdError("emptyKey");
+  if (request.sort_order >= sortOrders.length || request.sort_target >= sortTargets.length)
+    throw etcdError("invalidSortOption");
+}
+
+export async function readRange(store: StoreAccess, request: RangeRequest): Promise<FoundRange> {
+  checkRange(request);
+  if (request.revision < 0) throw etcdError("compacted");
+  const reader = new RangeReader(store, request.serializable ? "stale" : "linearizable", request.revision || null);
+  const range = rangeOf(request.key, request.range_end);
+  const isPlain = isDefaultOrder(request) && !hasFilters(request);
+  if (request.count_only) {
+    const count = await reader.count(range);
+    return { revision: reader.revision, kvs: [], more: false, count };
+  }
+  if (isPlain) {
+    const limit = request.limit > 0 ? request.limit : null;
+    const { kvs, more } = await reader.items(range, { limit, keysOnly: request.keys_only });
+    const last = kvs.at(-1);
+    const rest = more && last !== undefined ? await reader.count({ start: successor(last.key), end: range.end }) : 0;
+    return { revision: reader.revision, kvs, more, count: kvs.length + rest };
+  }
+  return chosen(request, range, reader);
+}
+
+/** Reads all keys to choose among them, and values only of those that are chosen where that is less. */
+async function chosen(request: RangeRequest, range: KeyRange, reader: RangeReader): Promise<FoundRange> {
+  const byValue = sortTargets[request.sort_target] === "VALUE";
+  const valuesLater = request.limit > 0 && !request.keys_only && !byValue;
+  const all = await reader.items(range, { limit: null, keysOnly: valuesLater || (request.keys_only && !byValue) });
+  const { kvs, more } = choose(all.kvs, request);
+  const shown = valuesLater ? await reader.withValues(kvs) : kvs;
+  return { revision: reader.revision, kvs: shown, more, count: all.kvs.length };
+}
+
+/** Those of all keys of a range, in their order, that a request wants, in its order. */
+export function choose(
+  all: readonly KeyValue[],
+  request: RangeRequest,
+): { readonly kvs: readonly KeyValue[]; readonly more: boolean } {
+  const filtered = hasFilters(request)
+    ? all.filter((kv) => isWanted(kv, request))
+    : isCutFirst(request)
+      ? all.slice(0, request.limit + 1)
+      : all;
+  const sorted = isDefaultOrder(request) ? filtered : [...filtered].sort(orderOf(request));
+  const more = request.limit > 0 && sorted.length > request.limit;
+  const limited = more ? sorted.slice(0, request.limit) : sorted;
+  return { kvs: request.keys_only ? limited.map((kv) => ({ ...kv, value: new Uint8Array(0) })) : limited, more };
+}
+
+/** As etcd does it, where a request names what to sort by, and no order: of the first keys, and one more, those that are least by it. */
+function isCutFirst({ sort_order: order, sort_target: target, limit }: RangeRequest): boolean {
+  return limit > 0 && sortOrders[order] === "NONE" && sortTargets[target] !== "KEY";
+}
+
+function isDefaultOrder({ sort_order: order, sort_target: target }: RangeRequest): boolean {
+  return sortTargets[target] === "KEY" && sortOrders[order] !== "DESCEND";
+}
+
+function hasFilters(request: RangeRequest): boolean {
+  const { min_mod_revision, max_mod_revision, min_create_revision, max_create_revision } = request;
+  return min_mod_revision !== 0 || max_mod_revision !== 0 || min_create_revision !== 0 || max_create_revision !== 0;
+}
+
+function isWanted({ mod_revision: mod, create_revision: create }: KeyValue, request: RangeRequest): boolean {
+  const { min_mod_revision, max_mod_revision, min_create_revision, max_create_revision } = request;
+  return (
+    (max_mod_revision === 0 || mod <= max_mod_revision) &&
+    (min_mod_revision === 0 || mod >= min_mod_revision) &&
+    (max_create_revision === 0 || create <= max_create_revision) &&
+    (min_create_revision === 0 || create >= min_create_revision)
+  );
+}
+
+function orderOf({ sort_order, sort_target }: RangeRequest): (a: KeyValue, b: KeyValue) => number {
+  const sign = sortOrders[sort_order] === "DESCEND" ? -1 : 1;
+  const compare = comparisons[sortTargets[sort_target] ?? "KEY"];
+  return (a, b) => sign * compare(a, b);
+}
+
+const comparisons: Readonly<Record<(typeof sortTargets)[number], (a: KeyValue, b: KeyValue) => number>> = {
+  KEY: (a, b) => Buffer.compare(a.key, b.key),
+  VERSION: (a, b) => a.version - b.version,
+  CREATE: (a, b) => a.create_revision - b.create_revision,
+  MOD: (a, b) => a.mod_revision - b.mod_revision,
+  VALUE: (a, b) => Buffer.compare(a.value, b.value),
+};
+
+/** Reads everything as it was at one revision: the one that was asked for, or that of the first answer. */
+export class RangeReader {
+  /** Of the store, at the first answer. */
+  revision = 0;
+
+  constructor(
+    private readonly store: StoreAccess,
+    private readonly consistency: "linearizable" | "stale",
+    private at: number | null,
+  ) {}
+
+  /** All keys of the range, or the first `limit` of them, and whether there are more. */
+  async items(
+    range: KeyRange,
+    { limit, keysOnly }: { readonly limit: number | null; readonly keysOnly: boolean },
+  ): Promise<{ readonly kvs: readonly KeyValue[]; readonly more: boolean }> {
+    const kvs: KeyValue[] = [];
+    let bytes = 0;
+    let hasMore = false;
+    for await (const { items, more } of this.pages(range, { limit, keysOnly })) {
+      for (const { key, state } of items) {
+        kvs.push(keyValueOf(key, state, { keysOnly }));
+        bytes += key.length + state.value.length;
+      }
+      if (bytes > answerBytesMax) throw tooMuch();
+      hasMore = more;
+    }
+    return { kvs, more: hasMore };
+  }
+
+  /** The same in parts, each of which says whether others follow in the range. */
+  async *pages(
+    range: KeyRange,
+    { limit, keysOnly }: { readonly limit: number | null; readonly keysOnly: boolean },
+  ): AsyncGenerator<{ readonly items: readonly RangeItem[]; readonly more: boolean }> {
+    let left = limit;
+    for (let start = range.start; ;) {
+      const page = await this.page({ start, end: range.end }, { limit: left, keysOnly });
+      yield page;
+      const last = page.items.at(-1);
+      if (left !== null) left -= page.items.length;
+      if (!page.more || left === 0 || last === undefined) return;
+      start = successor(last.key);
+    }
+  }
+
+  /** How many keys there are in the range. */
+  async count(range: KeyRange): Promise<number> {
+    let count = 0;
+    for (let start: Uint8Array | null = range.start; start !== null;) {
+      const part = { start, end: range.end };
+      const answer = readCountAnswer(await this.ask((writer) => writeCount(writer, { ...part, revision: this.at })));
+      this.seen(answer.revision);
+      count += answer.count;
+      start = answer.next;
+    }
+    return count;
+  }
+
+  /** The same keys with their values. */
+  async withValues(kvs: readonly KeyValue[]): Promise<readonly KeyValue[]> {
+    const found: KeyValue[] = [];
+    for (let begin = 0; begin < kvs.length; begin += valuesAtOnce) {
+      const keys = kvs.slice(begin, begin + valuesAtOnce);
+      const answers = await this.ask((writer) => {
+        for (const { key } of keys) writeGetAt(writer, { key, revision: this.at });
+      }, keys.length);
+      for (const { key } of keys) {
+        const { state } = readGetAnswer(answers);
+        if (state !== null) found.push(keyValueOf(key, state));
+      }
+    }
+    return found;
+  }
+
+  private async page(
+    range: KeyRange,
+    { limit, keysOnly }: { readonly limit: number | null; readonly keysOnly: boolean },
+  ): Promise<{ readonly items: readonly RangeItem[]; readonly more: boolean }> {
+    const answer = readRangeAnswer(
+      await this.ask((writer) => writeRange(writer, { ...range, limit, keysOnly, revision: this.at })),
+    );
+    this.seen(answer.revision);
+    return answer;
+  }
+
+  private ask(append: (writer: ByteWriter) => void, count = 1): ReturnType<StoreAccess["read"]> {
+    return this.store.read(append, count, this.consistency);
+  }
+
+  /** What follows is read at the revision of the first answer. */
+  private seen(revision: number): void {
+    if (this.revision === 0) this.revision = revision;
+    this.at ??= revision;
+  }
+}
+
+function tooMuch(): EtcdError {
+  const reason = `the answer would have more than ${answerBytesMax / 1024 / 1024} MiB: ask for it in parts, with a limit`;
+  return new EtcdError(grpcCodes.resourceExhausted, `etcdserver: ${reason}`);
+}

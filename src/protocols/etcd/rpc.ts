@@ -1,0 +1,187 @@
+/** One call of the API, described once, and how gRPC reaches it; the JSON gateway does the same for HTTP/1.1. */
+import type { CallHead, GrpcCall, GrpcMethod, GrpcStatus } from "../../net/http2/mod.ts";
+import type { EtcdContext } from "./context.ts";
+import { statusOfError } from "./errors.ts";
+import { decodeMessage, writeMessage } from "./proto/binary.ts";
+import type { Fields, MessageOf, MessageType } from "./proto/schema.ts";
+
+/** What a call comes with besides its messages. */
+export interface RpcCall {
+  /** The store and all else, as its client may use them. */
+  readonly context: EtcdContext;
+  /** A header of its request, by its name in small letters; null without it. */
+  readonly metadata: (name: string) => string | null;
+  /** Called at most once, when the client gives up or is gone before the call has ended. */
+  readonly onGone: (listener: () => void) => void;
+}
+
+/** A call with one message each way. */
+export interface UnaryRpc {
+  readonly kind: "unary";
+  /** `/package.Service/Method`. */
+  readonly path: string;
+  /** The paths of the JSON gateway. */
+  readonly http: readonly string[];
+  readonly request: MessageType<Fields>;
+  readonly response: MessageType<Fields>;
+  readonly handle: (request: Record<string, unknown>, call: RpcCall) => Promise<Record<string, unknown>>;
+  /** A shorter way for gRPC, where the general one takes too long. */
+  readonly fast?: FastCall;
+}
+
+/** Returns false, and does nothing, for a message that it is not made for. */
+export type FastCall = (message: Uint8Array, call: GrpcCall, context: EtcdContext) => boolean;
+
+/** Where a call with many answers sends them. */
+export interface Sink<S> {
+  send(message: S): void;
+  end(status?: GrpcStatus): void;
+  /** What the client has not taken. Bytes. */
+  readonly unreadBytes: number;
+}
+
+export interface StreamReceiver<Q> {
+  message(request: Q): void;
+  /** The client sends no more messages. */
+  ended(): void;
+  /** There is room for more answers. */
+  drained?(): void;
+  /** The client is gone. */
+  cancelled(): void;
+}
+
+/** A call with any number of messages. */
+export interface StreamRpc {
+  readonly kind: "stream";
+  readonly path: string;
+  readonly http: readonly string[];
+  readonly request: MessageType<Fields>;
+  readonly response: MessageType<Fields>;
+  readonly open: (
+    call: Omit<RpcCall, "onGone">,
+    sink: Sink<Record<string, unknown>>,
+  ) => StreamReceiver<Record<string, unknown>>;
+}
+
+export type Rpc = UnaryRpc | StreamRpc;
+
+export type Handle<Q extends Fields, S extends Fields> = (
+  request: MessageOf<MessageType<Q>>,
+  call: RpcCall,
+) => Promise<Partial<MessageOf<MessageType<S>>>>;
+
+/** `paths`: that of gRPC, and those of the JSON gateway. */
+export function unary<Q extends Fields, S extends Fields>(
+  paths: readonly [string, ...string[]],
+  request: MessageType<Q>,
+  response: MessageType<S>,
+  handle: Handle<Q, S>,
+): UnaryRpc {
+  const [path, ...http] = paths;
+  return { kind: "unary", path, http, request, response, handle: handle as unknown as UnaryRpc["handle"] };
+}
+
+export function streaming<Q extends Fields, S extends Fields>(
+  paths: readonly [string, ...string[]],
+  request: MessageType<Q>,
+  response: MessageType<S>,
+  open: (
+    call: Omit<RpcCall, "onGone">,
+    sink: Sink<Partial<MessageOf<MessageType<S>>>>,
+  ) => StreamReceiver<MessageOf<MessageType<Q>>>,
+): StreamRpc {
+  const [path, ...http] = paths;
+  return { kind: "stream", path, http, request, response, open: open };
+}
+
+/** What a client may use, by what it shows. */
+export type ContextOf = (call: CallHead) => EtcdContext;
+
+export function grpcMethodOf(rpc: Rpc, contextOf: ContextOf): GrpcMethod {
+  return rpc.kind === "unary"
+    ? {
+        kind: "unary",
+        call: (message, call) => {
+          const context = contextOrEnd(call, contextOf);
+          return context === null ? undefined : runUnary(rpc, message, call, context);
+        },
+      }
+    : {
+        kind: "stream",
+        open: (call) => {
+          const context = contextOrEnd(call, contextOf);
+          return context === null ? ended : openStream(rpc, call, context.ofStream());
+        },
+      };
+}
+
+/** Null where the call has ended with the reason why there is none. */
+function contextOrEnd(call: CallHead & Pick<GrpcCall, "end">, contextOf: ContextOf): EtcdContext | null {
+  try {
+    return contextOf(call);
+  } catch (error) {
+    const status = statusOfError(error);
+    if (status === null) throw error;
+    call.end(status);
+    return null;
+  }
+}
+
+const ignore = (): void => undefined;
+/** Takes what still comes on a stream that was refused. */
+const ended = { message: ignore, ended: ignore, drained: ignore, cancelled: ignore };
+
+function runUnary(rpc: UnaryRpc, message: Uint8Array, call: GrpcCall, context: EtcdContext): (() => void) | undefined {
+  if (rpc.fast?.(message, call, context) === true) return undefined;
+  const gone: { listener?: () => void } = {};
+  const metadata = (name: string): string | null => call.metadata(name);
+  const rpcCall: RpcCall = { context, metadata, onGone: (listener) => (gone.listener = listener) };
+  const fail = (error: unknown): void => endWith(call, context, error);
+  try {
+    rpc.handle(decodeMessage(rpc.request, message), rpcCall).then((answer) => {
+      call.respond((writer) => writeMessage(writer, rpc.response, answer));
+    }, fail);
+  } catch (error) {
+    fail(error);
+  }
+  return gone.listener;
+}
+
+/** Ends a call with the status of `error`. A bug goes on to the runtime, which stops the process. */
+function endWith(call: Pick<GrpcCall, "end">, { user }: EtcdContext, error: unknown): void {
+  const status = statusOfError(error, user);
+  if (status !== null) return call.end(status);
+  queueMicrotask(() => {
+    throw error;
+  });
+}
+
+function openStream(
+  rpc: StreamRpc,
+  call: GrpcCall,
+  context: EtcdContext,
+): ReturnType<Extract<GrpcMethod, { kind: "stream" }>["open"]> {
+  const receiver = rpc.open(
+    { context, metadata: (name) => call.metadata(name) },
+    {
+      send: (answer) => call.send((writer) => writeMessage(writer, rpc.response, answer)),
+      end: (status) => call.end(status),
+      get unreadBytes() {
+        return call.unreadBytes;
+      },
+    },
+  );
+  return {
+    message(bytes) {
+      try {
+        receiver.message(decodeMessage(rpc.request, bytes));
+      } catch (error) {
+        receiver.cancelled();
+        endWith(call, context, error);
+      }
+    },
+    ended: () => receiver.ended(),
+    drained: () => receiver.drained?.(),
+    cancelled: () => receiver.cancelled(),
+  };
+}

@@ -1,0 +1,170 @@
+/** The port on which a node speaks the API of etcd: gRPC on HTTP/2, and JSON on HTTP/1.1. */
+import { Admission } from "../../service/access/origin_check.ts";
+import { checkClient, type ServiceTls } from "../../service/access/tls.ts";
+import { newConnectionLimit } from "../../service/connection_limit.ts";
+import type { ServiceContext } from "../rest/request/exchange.ts";
+import { ServerResponse } from "../../net/http/response.ts";
+import type { HttpServer, ServerRequest } from "../../net/http/types.ts";
+import { grpcCodes, GrpcHandler, Http2Server } from "../../net/http2/mod.ts";
+import { ProaError } from "../../lib/errors.ts";
+import type { Logger } from "../../lib/logger.ts";
+import type { Runtime } from "../../runtime/runtime.ts";
+import { authService } from "./auth_service.ts";
+import { clusterService } from "./cluster_service.ts";
+import { Clients } from "./clients.ts";
+import { electionService } from "./election_service.ts";
+import { healthService } from "./health_service.ts";
+import { forbidden, JsonGateway } from "./json_gateway.ts";
+import { kvService } from "./kv_service.ts";
+import { leaseService } from "./lease_service.ts";
+import { lockService } from "./lock_service.ts";
+import { maintenanceService } from "./maintenance_service.ts";
+import { Members } from "./members.ts";
+import { PlainPaths } from "./plain_paths.ts";
+import { grpcMethodOf, type Rpc } from "./rpc.ts";
+import { watchService } from "./watch_service.ts";
+
+/** As etcd has it: a request of a mebibyte and a half, and what gRPC adds. Bytes. */
+const messageBytesMax = 2 * 1024 * 1024;
+/** In JSON a message takes a third more. */
+const jsonBytesMax = 3 * 1024 * 1024;
+
+const http2Limits = {
+  streamsMax: 10_000,
+  streamWindowBytes: 4 * 1024 * 1024,
+  connectionWindowBytes: 16 * 1024 * 1024,
+  headerBytesMax: 64 * 1024,
+  unsentBytesMax: 256 * 1024,
+  controlBytesMax: 8 * 1024 * 1024,
+};
+
+export interface EtcdServerOptions {
+  /** What the service port serves with. */
+  readonly service: ServiceContext;
+  readonly runtime: Pick<Runtime, "serve" | "listen">;
+  /** The space of calls that name none; left out: `default`. */
+  readonly space?: string;
+  /** Null where the node does not speak TLS. */
+  readonly tls?: ServiceTls | null;
+  readonly logger: Logger;
+  readonly hostname: string;
+  readonly port: number;
+  /** Where clients reach this port, as `host:port`. */
+  readonly address: string;
+  readonly allowedHosts: readonly string[];
+  /** How many more clients this process had room for before it served any. */
+  readonly spareDescriptors: number;
+  /** How many clients other ports of this node have. */
+  readonly clientsElsewhere?: () => number;
+}
+
+export interface EtcdServer {
+  readonly port: number;
+  /** How many clients are connected. */
+  readonly connections: () => number;
+  stop(): Promise<void>;
+}
+
+/** Listens. Throws a {@link ProaError} with PORT_BUSY when the port is taken. */
+export async function startEtcdServer(options: EtcdServerOptions): Promise<EtcdServer> {
+  const { service, runtime, tls = null, logger, hostname, port, spareDescriptors } = options;
+  const { node, clock } = service;
+  const { contextOf } = new Clients(service, options.space);
+  const rpcs = rpcsOf(options);
+  const admission = new Admission({ hostname, allowedHosts: options.allowedHosts, servers: () => node.servers });
+  const limit = newConnectionLimit({
+    ...{ node, clock, logger, spareDescriptors },
+    clientsElsewhere: () => options.clientsElsewhere?.() ?? 0,
+  });
+  const connections = (): number => http2.count + server.connections;
+  const http2: Http2Server = new Http2Server({
+    handler: new GrpcHandler({
+      methods: new Map(rpcs.map((rpc) => [rpc.path, grpcMethodOf(rpc, contextOf)])),
+      messageBytesMax,
+      receivingBytesMax: service.limits.receivingBytesMax,
+      // Clients put addresses of many forms where a host belongs, and none of them is a browser: those say where they come from.
+      admit: (call) =>
+        refusalOf(() => {
+          admission.checkOrigin(call.metadata("origin"));
+          if (tls !== null) checkClient(call.client, "/", tls);
+        }),
+    }),
+    limits: http2Limits,
+    hasRoom: () => connections() < limit.connectionsMax(),
+  });
+  const gateway = new JsonGateway(
+    rpcs,
+    (request) =>
+      service.bodies.receive(request, {
+        action: "read the request",
+        what: "the body",
+        bytesMax: jsonBytesMax,
+        deadline: clock.now() + service.limits.timeoutMsDefault,
+      }),
+    contextOf,
+    clock,
+  );
+  const plain = new PlainPaths(service, contextOf);
+  const server: HttpServer = runtime.serve({
+    hostname,
+    port,
+    listen: http2.beside(tls?.listen ?? runtime.listen),
+    fetch: async (request) => {
+      const refusal = errorOf(() => {
+        admission.check(request.headers);
+        if (tls !== null) checkClient(request.client, "/", tls);
+      });
+      const { status, headers, body } = refusal === null ? await answer(request, gateway, plain) : forbidden(refusal);
+      return new ServerResponse(body, { status, headers: { ...headers, ...admission.headersFor(request.headers) } });
+    },
+    connectionLimit: { ...limit, connectionsMax: () => limit.connectionsMax() - http2.count },
+    webSocket: {
+      messageBytesMax: 0,
+      open: (socket) => ({ message: () => socket.close(1003, ""), close: () => undefined }),
+    },
+  });
+  await server.bound;
+  return {
+    port: server.port,
+    connections,
+    async stop() {
+      await Promise.all([http2.stop(), server.stop()]);
+    },
+  };
+}
+
+function rpcsOf({ service, address, tls }: EtcdServerOptions): readonly Rpc[] {
+  const members = new Members(service, { address, scheme: (tls ?? null) === null ? "http" : "https" });
+  return [
+    ...authService(),
+    ...kvService(),
+    ...watchService(),
+    ...leaseService(),
+    ...clusterService(members),
+    ...maintenanceService(),
+    ...lockService(),
+    ...electionService(),
+    ...healthService(),
+  ];
+}
+
+async function answer(request: ServerRequest, gateway: JsonGateway, plain: PlainPaths): Promise<ServerResponse> {
+  if (request.method === "OPTIONS") return new ServerResponse(null); // a browser asks what it may send: the headers say it
+  const path = new URL(request.url).pathname;
+  return (await gateway.answer(request, path)) ?? plain.answer(request, path);
+}
+
+function errorOf(check: () => void): ProaError | null {
+  try {
+    check();
+    return null;
+  } catch (error) {
+    if (error instanceof ProaError) return error;
+    throw error;
+  }
+}
+
+function refusalOf(check: () => void): { readonly code: number; readonly message: string } | null {
+  const error = errorOf(check);
+  return error === null ? null : { code: grpcCodes.permissionDenied, message: `etcdserver: ${error.message}` };
+}

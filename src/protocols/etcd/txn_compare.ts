@@ -1,0 +1,90 @@
+/** The comparisons of transactions: as the store has them, and decided here from what was read. */
+import type { Comparison } from "../../wire/mod.ts";
+import { rangeOf, textOf } from "./key_values.ts";
+import { type Compare, compareResults, compareTargets, type KeyValue } from "./proto/kv_messages.ts";
+import type { Id } from "./proto/schema.ts";
+
+export interface SeenKey {
+  readonly key: Uint8Array;
+  /** Null: there is no such key. */
+  readonly state: KeyValue | null;
+}
+
+/** What a transaction depends on, as it was at one revision. */
+export interface SeenState {
+  readonly revision: number;
+  /** By {@link textOf} their keys. */
+  readonly keys: ReadonlyMap<string, SeenKey>;
+  /** What comparisons of whole ranges are about. */
+  readonly ranges: ReadonlyMap<Compare, readonly KeyValue[]>;
+}
+
+const relations = { EQUAL: "=", GREATER: ">", LESS: "<", NOT_EQUAL: "!=" } as const;
+const targets = {
+  VERSION: "version",
+  CREATE: "create_revision",
+  MOD: "mod_revision",
+  VALUE: "value",
+  LEASE: "lease",
+} as const;
+
+/** The same comparison for the store; null where it has none: no number there is so large, or below 0, so that it holds for all keys or for none. */
+export function comparisonOf(compare: Compare): Comparison | null {
+  if (compareResults[compare.result] === undefined || compareTargets[compare.target] === undefined) return null;
+  const about = comparedKeys(compare);
+  const relation = relations[compareResults[compare.result] ?? "EQUAL"];
+  const target = targets[compareTargets[compare.target] ?? "VERSION"];
+  const operand = target === "value" ? compare.value : compare[target];
+  if (typeof operand === "bigint") return null;
+  return typeof operand === "number" && operand < 0 ? null : { ...about, relation, target, operand };
+}
+
+function comparedKeys({ key, range_end }: Compare): Pick<Comparison, "key" | "end"> {
+  return range_end.length === 0 ? { key } : { key, end: rangeOf(key, range_end).end };
+}
+
+/** What must still hold, so that `compare`, which is of a range, comes to the same as by `seen`; null: it always does. */
+export function conditionFor(compare: Compare, seen: SeenState): Comparison | null {
+  const comparison = comparisonOf(compare);
+  if (comparison === null || holds(compare, seen)) return comparison;
+  const found = seen.ranges.get(compare) ?? [];
+  const contrary = found.find((kv) => !isRelated(compare, kv));
+  if (contrary === undefined) return { ...comparison, target: "version", relation: "=", operand: 0 }; // there is no key
+  return { key: contrary.key, target: "mod_revision", relation: "=", operand: contrary.mod_revision };
+}
+
+/** Whether a comparison holds; one of a range for each of its keys. */
+export function holds(compare: Compare, { keys, ranges }: SeenState): boolean {
+  const range = ranges.get(compare);
+  if (range !== undefined && range.length > 0) return range.every((kv) => isRelated(compare, kv));
+  return isRelated(compare, range === undefined ? (keys.get(textOf(compare.key))?.state ?? null) : null);
+}
+
+/** A value that does not exist compares with nothing; its numbers are 0. */
+function isRelated(compare: Compare, kv: KeyValue | null): boolean {
+  const difference = differenceOf(compare, kv);
+  switch (compareResults[compare.result]) {
+    case "GREATER":
+      return difference > 0;
+    case "LESS":
+      return difference < 0;
+    case "NOT_EQUAL":
+      return difference > 0 || difference < 0;
+    case "EQUAL":
+      return difference === 0;
+    default: // as with etcd, what is not known holds
+      return !Number.isNaN(difference);
+  }
+}
+
+function differenceOf(compare: Compare, kv: KeyValue | null): number {
+  const name = compareTargets[compare.target];
+  if (name === undefined) return 0;
+  const target = targets[name];
+  if (target !== "value") return order(kv === null ? 0 : kv[target], compare[target]);
+  return kv === null ? NaN : Buffer.compare(kv.value, compare.value);
+}
+
+function order(a: Id, b: Id): number {
+  return a > b ? 1 : a < b ? -1 : 0;
+}

@@ -1,0 +1,158 @@
+/** One branch of a transaction: its operations as the store has them, and the answers to them out of its results. */
+import { ByteReader } from "../../lib/byte_reader.ts";
+import { ByteWriter } from "../../lib/byte_writer.ts";
+import type { KeyRange, TxnOperationResult } from "../../wire/mod.ts";
+import { readRangeAnswer, writeDelete, writeDeleteRange, writePut, writeRange, writeTxnQuery } from "../../wire/mod.ts";
+import { written } from "./commands.ts";
+import { etcdError } from "./errors.ts";
+import { keyValueOf, leaseOf, rangeOf, textOf } from "./key_values.ts";
+import type { KeyValue, PutRequest, RangeRequest, RequestOp, ResponseOp } from "./proto/kv_messages.ts";
+import { choose, type FoundRange, RangeReader, readRange } from "./ranges.ts";
+import type { StoreAccess } from "./store_access.ts";
+import type { SeenKey } from "./txn_compare.ts";
+
+/** What the store says after it has carried out a branch. */
+export interface BranchResult {
+  readonly operations: readonly TxnOperationResult[];
+  readonly revision: number;
+  readonly changed: number;
+}
+
+export class TxnPlan {
+  /** How many operations of the store it takes. */
+  count = 0;
+  private readonly branch = new ByteWriter();
+  /** What ranges at older revisions hold, which no transaction changes. */
+  private readonly past = new Map<RangeRequest, FoundRange>();
+
+  /** `seen`: the keys of which puts keep a part. */
+  constructor(
+    private readonly operations: readonly RequestOp[],
+    private readonly seen: ReadonlyMap<string, SeenKey>,
+  ) {
+    for (const operation of operations) this.add(operation);
+  }
+
+  get bytes(): Uint8Array {
+    return this.branch.peek();
+  }
+
+  /** Reads the ranges that are wanted as they were. Throws where that revision cannot be read. */
+  async readPast(store: StoreAccess): Promise<void> {
+    for (const { request_range: range } of this.operations)
+      if (range !== null && range.revision !== 0) this.past.set(range, await readRange(store, range));
+  }
+
+  /** The answers in the order of the operations. */
+  async responses(store: StoreAccess, result: BranchResult): Promise<readonly ResponseOp[]> {
+    const header = { revision: result.revision };
+    let changed = 0;
+    /** The revision that an operation sees, or makes: that of before, until something has changed. */
+    const reached = (): { readonly revision: number } => ({
+      revision: result.revision - (changed === 0 && result.changed > 0 ? 1 : 0),
+    });
+    const results = result.operations.values();
+    const responses: ResponseOp[] = [];
+    for (const [place, operation] of this.operations.entries()) {
+      const { request_range: range, request_put: put, request_delete_range: remove } = operation;
+      const wanted = this.queriedRange(operation);
+      const keys = wanted === null ? [] : await this.keysOf(results.next().value, wanted, { store, result, place });
+      if (range !== null) {
+        const past = this.past.get(range);
+        const { kvs, more } = past ?? choose(keys, range);
+        const count = past?.count ?? keys.length;
+        responses.push({
+          response_range: {
+            header: reached(),
+            kvs: range.count_only ? [] : kvs,
+            more: more && !range.count_only,
+            count,
+          },
+        });
+      } else if (put !== null) {
+        results.next();
+        changed++;
+        const previous = keys[0] ?? this.seen.get(textOf(put.key))?.state ?? null;
+        responses.push({ response_put: { header, prev_kv: put.prev_kv ? previous : null } });
+      } else if (remove !== null) {
+        const { value } = results.next();
+        const deleted = value?.kind === "delete" ? value.deleted : 0;
+        changed += deleted;
+        responses.push({ response_delete_range: { header: reached(), deleted, prev_kvs: keys } });
+      }
+    }
+    return responses;
+  }
+
+  private add(operation: RequestOp): void {
+    const { request_put: put, request_delete_range: remove } = operation;
+    const { branch } = this;
+    const range = this.queriedRange(operation);
+    if (range !== null) {
+      const keysOnly = operation.request_range?.count_only === true;
+      writeTxnQuery(
+        branch,
+        written((writer) => writeRange(writer, { ...range, limit: null, keysOnly })),
+      );
+      this.count++;
+    }
+    if (put !== null) this.addPut(put);
+    else if (remove === null) return;
+    else if (remove.range_end.length === 0) writeDelete(branch, { key: remove.key, ifRevision: null });
+    else writeDeleteRange(branch, rangeOf(remove.key, remove.range_end));
+    this.count++;
+  }
+
+  /** What an operation reads in the transaction, before it writes. */
+  private queriedRange({
+    request_range: range,
+    request_put: put,
+    request_delete_range: remove,
+  }: RequestOp): KeyRange | null {
+    if (range !== null) return range.revision === 0 ? rangeOf(range.key, range.range_end) : null;
+    if (put !== null)
+      return put.prev_kv && !this.seen.has(textOf(put.key)) ? rangeOf(put.key, new Uint8Array(0)) : null;
+    return remove?.prev_kv === true ? rangeOf(remove.key, remove.range_end) : null;
+  }
+
+  private addPut({ key, value, lease, ignore_value, ignore_lease }: PutRequest): void {
+    const before = this.seen.get(textOf(key))?.state ?? null;
+    if ((ignore_value || ignore_lease) && before === null) throw etcdError("keyNotFound");
+    writePut(this.branch, {
+      key,
+      value: ignore_value && before !== null ? before.value : value,
+      lease: leaseOf(ignore_lease && before !== null ? before.lease : lease),
+      ifRevision: null,
+    });
+  }
+
+  /** What a query of the branch has found. Where its answer was too long, that is read now, as it was then. */
+  private async keysOf(
+    item: TxnOperationResult | undefined,
+    range: KeyRange,
+    { store, result, place }: { readonly store: StoreAccess; readonly result: BranchResult; readonly place: number },
+  ): Promise<readonly KeyValue[]> {
+    if (item?.kind === "query") {
+      const { items, more } = readRangeAnswer(new ByteReader(item.answer));
+      if (!more) return items.map(({ key, state }) => keyValueOf(key, state));
+    }
+    const read = async (revision: number): Promise<readonly KeyValue[]> =>
+      (await new RangeReader(store, "linearizable", revision).items(range, { limit: null, keysOnly: false })).kvs;
+    const before = await read(result.changed > 0 ? result.revision - 1 : result.revision);
+    const earlier = this.operations.slice(0, place).flatMap(writtenRange);
+    if (earlier.length === 0) return before;
+    const after = await read(result.revision);
+    const isWritten = ({ key }: KeyValue): boolean => earlier.some((written) => isWithin(key, written));
+    const kvs = [...before.filter((kv) => !isWritten(kv)), ...after.filter(isWritten)];
+    return kvs.sort((a, b) => Buffer.compare(a.key, b.key));
+  }
+}
+
+function writtenRange({ request_put: put, request_delete_range: remove }: RequestOp): readonly KeyRange[] {
+  if (put !== null) return [rangeOf(put.key, new Uint8Array(0))];
+  return remove === null ? [] : [rangeOf(remove.key, remove.range_end)];
+}
+
+function isWithin(key: Uint8Array, { start, end }: KeyRange): boolean {
+  return Buffer.compare(key, start) >= 0 && (end === null || Buffer.compare(key, end) < 0);
+}

@@ -1,0 +1,82 @@
+/** Users, roles and rights as JSON, and back. */
+import { z } from "zod";
+import type { Rules, User } from "../../../auth/rules.ts";
+import { base64Decode, jsonBytes } from "../../../client/keys/key_text.ts";
+import { invalidRequestTo } from "../../../lib/errors.ts";
+import { prefixEnd, successor } from "../../../lib/key_order.ts";
+import { defaultSpace, keyBytesMax, type KeyRange, type Right } from "../../../wire/mod.ts";
+
+const text = z.string();
+const accesses = ["read", "write", "readwrite"] as const;
+
+/** A key, all keys that begin with a prefix, or those from `start` up to `end`. */
+const rangeFields = {
+  space: text.optional(),
+  key: text.optional(),
+  key_b64: text.optional(),
+  prefix: text.optional(),
+  prefix_b64: text.optional(),
+  start: text.optional(),
+  start_b64: text.optional(),
+  end: text.optional(),
+  end_b64: text.optional(),
+};
+
+export const rangeBody = z.strictObject(rangeFields);
+export const rightBody = z.strictObject({ access: z.enum(accesses), ...rangeFields });
+
+const invalid = invalidRequestTo(
+  "read the right",
+  'for example {"access":"read","prefix":"app/"}, with key, prefix, or start and end',
+);
+
+/** The keys that a body names. Throws INVALID_REQUEST. */
+export function rangeOf(body: z.infer<typeof rangeBody>): KeyRange {
+  const bytes = (name: "key" | "prefix" | "start" | "end"): Uint8Array | null => {
+    const plain = body[name];
+    const coded = body[`${name}_b64`];
+    if (plain !== undefined && coded !== undefined) throw invalid(`${name} is given twice`);
+    const found = coded === undefined ? (plain === undefined ? null : Buffer.from(plain)) : base64Decode(coded);
+    if (coded !== undefined && found === null) throw invalid(`${name}_b64 is not base64`);
+    if (found !== null && found.length > keyBytesMax) throw invalid(`${name} has more than ${keyBytesMax} bytes`);
+    return found === null ? null : new Uint8Array(found);
+  };
+  const [key, prefix, start, end] = [bytes("key"), bytes("prefix"), bytes("start"), bytes("end")];
+  if ([key !== null, prefix !== null, start !== null || end !== null].filter(Boolean).length !== 1)
+    throw invalid("it names no keys, or names them in two ways");
+  if (key?.length === 0) throw invalid("the key is empty");
+  if (key !== null) return { start: key, end: successor(key) };
+  if (prefix !== null) return { start: prefix, end: prefixEnd(prefix) };
+  if (end !== null && Buffer.compare(start ?? new Uint8Array(0), end) >= 0)
+    throw invalid("the end is not after the start");
+  return { start: start ?? new Uint8Array(0), end };
+}
+
+export function rightOf({ access, space = defaultSpace, ...range }: z.infer<typeof rightBody>): Right {
+  return { access, space, ...rangeOf(range) };
+}
+
+export function rightJson({ space, access, start, end }: Right): Readonly<Record<string, unknown>> {
+  return { space, access, ...rangeJson(start, end) };
+}
+
+function rangeJson(start: Uint8Array, end: Uint8Array | null): Readonly<Record<string, unknown>> {
+  if (end !== null && isSame(end, successor(start))) return jsonBytes("key", start);
+  const last = prefixEnd(start);
+  if (last === null ? end === null : end !== null && isSame(end, last)) return jsonBytes("prefix", start);
+  return { ...jsonBytes("start", start), ...(end !== null && jsonBytes("end", end)) };
+}
+
+export function userJson({ name, roles, digest }: User): Readonly<Record<string, unknown>> {
+  return { name, roles, password: digest.length > 0 };
+}
+
+export function roleJson(rules: Rules, name: string): Readonly<Record<string, unknown>> | null {
+  if (name === "root") return { name, rights: [{ space: "*", access: "readwrite", prefix: "" }] };
+  const rights = rules.roles.get(name);
+  return rights === undefined ? null : { name, rights: rights.map(rightJson) };
+}
+
+function isSame(a: Uint8Array, b: Uint8Array): boolean {
+  return Buffer.compare(a, b) === 0;
+}

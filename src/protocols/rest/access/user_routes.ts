@@ -1,0 +1,177 @@
+/** `/v1/users` and `/v1/roles`: who there is, and who may do what (docs/operating/users.md). */
+import { z } from "zod";
+import type { ServerResponse } from "../../../net/http/response.ts";
+import { rootRole } from "../../../auth/rules.ts";
+import { utf8Text } from "../../../client/keys/key_text.ts";
+import { ProaError } from "../../../lib/errors.ts";
+import type { RulesChange } from "../../../wire/mod.ts";
+import type { Exchange, Handler } from "../request/exchange.ts";
+import { ensureAllowed } from "../request/exchange.ts";
+import { jsonResponse } from "../request/responses.ts";
+import { decodedBytes, parseQuery } from "../request/target.ts";
+import { changeRules, checkedName, digestOfPassword, newestRules } from "../../../service/access/rules_changes.ts";
+import { rangeBody, rightBody, rightOf, roleJson, userJson } from "./rules_json.ts";
+import { bodyOf } from "./sign_in_routes.ts";
+
+const names = z.array(z.string()).max(100);
+const password = z.string().nullable();
+
+export const newUserBody = z.strictObject({ name: z.string(), password, roles: names.optional() });
+export const userChangeBody = z.strictObject({
+  password: password.optional(),
+  grant: names.optional(),
+  revoke: names.optional(),
+});
+export const newRoleBody = z.strictObject({ name: z.string(), rights: z.array(rightBody).max(100).optional() });
+export const roleChangeBody = z.strictObject({
+  grant: z.array(rightBody).max(100).optional(),
+  revoke: z.array(rangeBody).max(100).optional(),
+});
+
+const usersPath = "/v1/users/";
+const rolesPath = "/v1/roles/";
+
+export const isUserPath = (path: string): boolean => path.startsWith(usersPath);
+export const isRolePath = (path: string): boolean => path.startsWith(rolesPath);
+
+export const getUsers: Handler = async (exchange) => {
+  parseQuery(exchange.target.query, []);
+  const { users } = await newestRules(exchange);
+  return jsonResponse(exchange.context, { status: 200 }, { users: [...users.values()].map(userJson) });
+};
+
+export const postUsers: Handler = async (exchange) => {
+  const example = '{"name":"ada","password":"…","roles":["app"]}; the password of a user with a certificate is null';
+  const body = await bodyOf(exchange, newUserBody, { action: "add a user", example });
+  const name = checkedName("user", body.name);
+  const roles = (body.roles ?? []).map((role): RulesChange => ({ kind: "giveRole", name, role }));
+  const secret = await digestOfPassword(body.password);
+  await changeRules(exchange, [{ kind: "addUser", name, secret }, ...roles]);
+  return answerUser(exchange, name);
+};
+
+/** Of itself, any user. */
+export const getUser: Handler = async (exchange) => {
+  parseQuery(exchange.target.query, []);
+  const name = nameIn(exchange, usersPath);
+  await ownOrRoot(exchange, name);
+  return answerUser(exchange, name);
+};
+
+/** Any user may change its own password; all else needs the role root. */
+export const patchUser: Handler = async (exchange) => {
+  parseQuery(exchange.target.query, []);
+  const name = nameIn(exchange, usersPath);
+  const example = '{"password":"…"}, {"grant":["app"]} or {"revoke":["app"]}';
+  const {
+    password: word,
+    grant = [],
+    revoke = [],
+  } = await bodyOf(exchange, userChangeBody, {
+    action: "change the user",
+    example,
+  });
+  await ownOrRoot(exchange, grant.length + revoke.length === 0 ? name : null);
+  const changes: RulesChange[] = [
+    ...revoke.map((role): RulesChange => ({ kind: "takeRole", name, role })),
+    ...grant.map((role): RulesChange => ({ kind: "giveRole", name, role })),
+  ];
+  if (word !== undefined) changes.push({ kind: "setPassword", name, secret: await digestOfPassword(word) });
+  if (changes.length > 0) await changeRules(exchange, changes);
+  return answerUser(exchange, name);
+};
+
+export const deleteUser: Handler = async (exchange) => {
+  parseQuery(exchange.target.query, []);
+  const name = nameIn(exchange, usersPath);
+  await changeRules(exchange, [{ kind: "deleteUser", name }]);
+  return jsonResponse(exchange.context, { status: 200 }, { deleted: name });
+};
+
+export const getRoles: Handler = async (exchange) => {
+  parseQuery(exchange.target.query, []);
+  const rules = await newestRules(exchange);
+  const roles = [rootRole, ...rules.roles.keys()].map((name) => roleJson(rules, name));
+  return jsonResponse(exchange.context, { status: 200 }, { roles });
+};
+
+export const postRoles: Handler = async (exchange) => {
+  const example = '{"name":"app","rights":[{"access":"readwrite","prefix":"app/"}]}';
+  const { name: typed, rights = [] } = await bodyOf(exchange, newRoleBody, { action: "add a role", example });
+  const name = checkedName("role", typed);
+  await findSpaces(exchange, rights);
+  const allowed = rights.map((right): RulesChange => ({ kind: "allow", name, right: rightOf(right) }));
+  await changeRules(exchange, [{ kind: "addRole", name }, ...allowed]);
+  return answerRole(exchange, name);
+};
+
+/** Users may see what their own roles allow. */
+export const getRole: Handler = async (exchange) => {
+  parseQuery(exchange.target.query, []);
+  const name = nameIn(exchange, rolesPath);
+  const { access } = exchange.context;
+  const own = access.rules.users.get(exchange.caller.user ?? "")?.roles ?? [];
+  await ownOrRoot(exchange, own.includes(name) ? exchange.caller.user : null);
+  return answerRole(exchange, name);
+};
+
+export const patchRole: Handler = async (exchange) => {
+  const name = nameIn(exchange, rolesPath);
+  const example = '{"grant":[{"access":"read","prefix":"app/"}]} or {"revoke":[{"prefix":"app/"}]}';
+  const { grant = [], revoke = [] } = await bodyOf(exchange, roleChangeBody, { action: "change the role", example });
+  await findSpaces(exchange, grant);
+  const changes: RulesChange[] = [
+    ...revoke.map((range): RulesChange => {
+      return { kind: "forbid", name, right: rightOf({ access: "readwrite", ...range }) };
+    }),
+    ...grant.map((right): RulesChange => ({ kind: "allow", name, right: rightOf(right) })),
+  ];
+  if (changes.length > 0) await changeRules(exchange, changes);
+  return answerRole(exchange, name);
+};
+
+export const deleteRole: Handler = async (exchange) => {
+  parseQuery(exchange.target.query, []);
+  const name = nameIn(exchange, rolesPath);
+  await changeRules(exchange, [{ kind: "deleteRole", name }]);
+  return jsonResponse(exchange.context, { status: 200 }, { deleted: name });
+};
+
+/** Rejects with NO_SPACE where a right is for a space that there is not: a typing error would allow nothing. */
+async function findSpaces(
+  { context }: Exchange,
+  rights: readonly { readonly space?: string | undefined }[],
+): Promise<void> {
+  for (const { space } of rights) if (space !== undefined) await context.spaces.find(space);
+}
+
+/** Lets pass the user of this name, and those with the role root. */
+async function ownOrRoot(exchange: Exchange, name: string | null): Promise<void> {
+  const { caller, context } = exchange;
+  if (name !== null && caller.user === name) return;
+  await ensureAllowed(exchange, (client) => context.access.problemWithNeed(client, "root"));
+}
+
+async function answerUser(exchange: Exchange, name: string): Promise<ServerResponse> {
+  const user = (await newestRules(exchange)).users.get(name);
+  if (user === undefined) throw notFound("user", name);
+  return jsonResponse(exchange.context, { status: 200 }, userJson(user));
+}
+
+async function answerRole(exchange: Exchange, name: string): Promise<ServerResponse> {
+  const role = roleJson(await newestRules(exchange), name);
+  if (role === null) throw notFound("role", name);
+  return jsonResponse(exchange.context, { status: 200 }, role);
+}
+
+function notFound(what: "user" | "role", name: string): ProaError {
+  return new ProaError("NOT_FOUND", `Cannot show ${what} ${JSON.stringify(name)}: there is none`, {
+    hint: `proa ${what} ls`,
+  });
+}
+
+function nameIn({ target }: Exchange, prefix: string): string {
+  const name = utf8Text(decodedBytes(target.path.slice(prefix.length), "the name"));
+  if (name !== null && name !== "") return name;
+  throw new ProaError("INVALID_REQUEST", "Cannot read the request: the path names nobody");
+}

@@ -1,0 +1,66 @@
+/** `/v1/demo`: kills, starts and breaks the nodes of a demo, as `proa demo` does. Only nodes of a demo have the route. */
+import { z } from "zod";
+import { invalidRequest, ProaError } from "../../../lib/errors.ts";
+import { jsonOfBody } from "../request/body.ts";
+import { type Exchange, forRoot, type Handler, type Route } from "../request/exchange.ts";
+import { jsonResponse } from "../request/responses.ts";
+import { parseQuery } from "../request/target.ts";
+
+/** What `proa demo` printed, and its exit status. */
+export interface DemoAnswer {
+  readonly exit: number;
+  readonly output: unknown;
+}
+
+/** What takes the orders. */
+export interface DemoOrders {
+  /** Whether `text` is the secret that orders need. */
+  isSecret(text: string): boolean;
+  /** What is broken, which nodes run, and which of them are paused, as JSON. */
+  state(): object;
+  /** Runs `proa demo` with these words. */
+  run(words: readonly string[]): Promise<DemoAnswer>;
+}
+
+export const demoPath = "/v1/demo";
+
+/** The body of an order: what stands after `proa demo`. */
+export const demoBody = z.strictObject({ command: z.string().max(200) });
+
+const verbs = ["kill", "restart", "pause", "resume", "cut", "partition", "delay", "drop", "heal"];
+/** Nodes, links, groups, times and shares; of the flags those that say how a link is broken. */
+const word = /^(?:[\da-z][\da-z,/.%-]*|--one-way|--jitter)$/;
+
+export function demoRoute(orders: DemoOrders): Route {
+  const getDemo: Handler = (exchange) => {
+    check(exchange, orders);
+    return jsonResponse(exchange.context, { status: 200 }, orders.state());
+  };
+  const postDemo: Handler = async (exchange) => {
+    check(exchange, orders);
+    const { context, request, deadline } = exchange;
+    const action = "give the demo an order";
+    const receiving = { action, what: "the body", bytesMax: context.limits.jsonBytesMax, deadline };
+    const bytes = await context.bodies.receive(request, receiving);
+    const parsed = demoBody.safeParse(jsonOfBody(bytes, { action, what: "the body" }));
+    const words = parsed.success ? parsed.data.command.split(" ") : [];
+    if (!verbs.includes(words[0] ?? "") || !words.every((text) => word.test(text))) {
+      throw invalidRequest(action, "it is none", `send {"command":"kill 1"}; it begins with ${verbs.join(", ")}`);
+    }
+    const { exit, output } = await orders.run(words);
+    return jsonResponse(context, { status: exit === 0 ? 200 : 409 }, output);
+  };
+  return {
+    path: demoPath,
+    matches: (path) => path === demoPath,
+    methods: { GET: forRoot(getDemo), POST: forRoot(postDemo) },
+  };
+}
+
+function check({ request, target }: Exchange, orders: DemoOrders): void {
+  parseQuery(target.query, []);
+  if (orders.isSecret(request.headers.get("x-proa-secret") ?? "")) return;
+  throw new ProaError("FORBIDDEN", "Cannot take orders for the demo: X-Proa-Secret is missing or wrong", {
+    hint: "proa ui opens the dashboard with it",
+  });
+}

@@ -1,0 +1,46 @@
+/** `/v1/faults`: orders to break the links of this node. Only a node that was started with `--allow-faults` has the route. */
+import type { ServerResponse } from "../../../net/http/response.ts";
+import { ProaError } from "../../../lib/errors.ts";
+import { type Exchange, forRoot, type Handler, type Route } from "../request/exchange.ts";
+import { jsonResponse } from "../request/responses.ts";
+import { parseQuery } from "../request/target.ts";
+
+/** What takes the orders. */
+export interface FaultOrders {
+  /** Whether `text` is the secret that orders need. */
+  isSecret(text: string): boolean;
+  /** Reads anew what is to be broken. Throws a {@link ProaError} when that cannot be read, and changes nothing then. */
+  reload(): void;
+  /** What is broken now, as JSON. */
+  list(): readonly object[];
+}
+
+export const faultsPath = "/v1/faults";
+
+export function faultRoute(orders: FaultOrders): Route {
+  const answer = (exchange: Exchange): ServerResponse => {
+    return jsonResponse(exchange.context, { status: 200 }, { links: orders.list() });
+  };
+  const getFaults: Handler = (exchange) => {
+    check(exchange, orders);
+    return answer(exchange);
+  };
+  const postFaults: Handler = (exchange) => {
+    check(exchange, orders);
+    orders.reload();
+    return answer(exchange);
+  };
+  return {
+    path: faultsPath,
+    matches: (path) => path === faultsPath,
+    methods: { GET: forRoot(getFaults), POST: forRoot(postFaults) },
+  };
+}
+
+function check({ request, target }: Exchange, orders: FaultOrders): void {
+  parseQuery(target.query, []);
+  if (orders.isSecret(request.headers.get("x-proa-secret") ?? "")) return;
+  throw new ProaError("FORBIDDEN", "Cannot break links: X-Proa-Secret is missing or wrong", {
+    hint: "it is in the file secret of the directory that --allow-faults names",
+  });
+}

@@ -1,0 +1,55 @@
+/** `GET /v1/machine`: what the node runs on and how it was started, for those who look for what is wrong. Needs no other node. */
+import type { Handler } from "../request/exchange.ts";
+import { jsonResponse } from "../request/responses.ts";
+import { choiceParameter, parseQuery } from "../request/target.ts";
+import { inTime } from "../../../service/metrics/in_time.ts";
+
+/** How long a disk may take for a write before it counts as hanging. Milliseconds. */
+const syncMsMax = 1500;
+
+/**
+ * With `sync=true` the node measures its disk, which writes a small file. What cannot be told is null; and so is what is about the
+ * machine, for users without the role root, who are told what the cluster itself says of the node.
+ */
+export const getMachine: Handler = async ({ context, target, caller }) => {
+  const query = parseQuery(target.query, ["sync"]);
+  const isRoot = context.access.problemWithNeed(caller, "root") === null;
+  const measures = isRoot && choiceParameter(query, "sync", ["true", "false"]) === "true";
+  const { node, clock } = context;
+  const machine = isRoot ? context.machine : null;
+  const start = isRoot ? context.start : null;
+  const syncTime = async (): Promise<{ readonly ms: number | null }> => {
+    return { ms: (await machine?.syncTime().catch(() => null)) ?? null };
+  };
+  const ask = async <T>(work: Promise<T> | undefined, msMax?: number): Promise<T | null> =>
+    work === undefined ? null : inTime(work, clock, msMax);
+  const [process, data, sync] = await Promise.all([
+    ask(machine?.process()),
+    ask(machine?.data()),
+    ask(measures ? syncTime() : undefined, syncMsMax),
+  ]);
+  const syncMs = measures && sync === null ? syncMsMax : (sync?.ms ?? null); // it takes at least that long
+  const answer = {
+    node_id: node.id,
+    time: new Date().toISOString(),
+    machine: machine?.id ?? null,
+    host: machine?.host ?? null,
+    runtime: process?.runtime ?? null,
+    start,
+    descriptors: process && { open: process.openDescriptors, max: process.descriptorsMax },
+    disk: data && {
+      file_system: data.fileSystem,
+      available_bytes: data.available,
+      size_bytes: data.size,
+      log_bytes: data.log,
+      snapshots_bytes: data.snapshots,
+    },
+    certificates: (isRoot ? context.certificates() : []).map(({ kind, name, until }) => ({
+      kind,
+      name,
+      until: until.toISOString(),
+    })),
+    sync_ms: syncMs === null ? null : Math.round(syncMs * 100) / 100,
+  };
+  return jsonResponse(context, { status: 200, headers: { "cache-control": "no-store" } }, answer);
+};

@@ -1,0 +1,52 @@
+/** `GET /v1/events`: what this node does, as server-sent events. */
+import { type EventKind, kindNames, kindsNamed } from "../../../events/mod.ts";
+import { ServerResponse } from "../../../net/http/response.ts";
+import { invalidRequestTo } from "../../../lib/errors.ts";
+import { nearest } from "../../../lib/suggestion.ts";
+import type { Handler } from "../request/exchange.ts";
+import { streamed, viewHeaders } from "../request/responses.ts";
+import { choiceParameter, integerParameter, parseQuery } from "../request/target.ts";
+import type { EventId } from "./event_streams.ts";
+
+const example = "for example /v1/events?kinds=election,committed";
+const invalid = invalidRequestTo("follow events", example);
+
+/** More than a node keeps. */
+const lastMax = 1_000_000;
+
+export const getEvents: Handler = ({ context, request, target }) => {
+  const query = parseQuery(target.query, ["kinds", "last", "follow"]);
+  const wish = {
+    kinds: wantedKinds(query.get("kinds")),
+    seen: seenBefore(request.headers.get("last-event-id")),
+    last: integerParameter(query, "last", lastMax),
+    follows: choiceParameter(query, "follow", ["true", "false"]) !== "false",
+  };
+  const headers = {
+    ...viewHeaders(context),
+    "content-type": "text/event-stream",
+    "cache-control": "no-store",
+    ...streamed,
+  };
+  return new ServerResponse(request.method === "HEAD" ? null : context.events.open(wish), { status: 200, headers });
+};
+
+function wantedKinds(list: string | undefined): ReadonlySet<EventKind> {
+  const names = list === undefined ? kindNames : list.replaceAll(/%2c/gi, ",").split(",");
+  return new Set(
+    names.flatMap((name) => {
+      const named = kindsNamed(name);
+      if (named.length > 0) return named;
+      const suggestion = nearest(name, kindNames);
+      const hint = suggestion === null ? `there are ${kindNames.join(", ")}` : `did you mean ${suggestion}?`;
+      throw invalidRequestTo("follow events", hint)(`there is no kind ${JSON.stringify(name)}`);
+    }),
+  );
+}
+
+function seenBefore(text: string | null): EventId | null {
+  if (text === null || text === "") return null;
+  const [, boot, number] = /^(\d{1,15})-(\d{1,15})$/.exec(text) ?? [];
+  if (boot !== undefined && number !== undefined) return { boot: Number(boot), number: Number(number) };
+  throw invalid(`Last-Event-ID is ${JSON.stringify(text)}, not the id of an event such as 3-42`);
+}

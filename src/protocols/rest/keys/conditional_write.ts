@@ -1,0 +1,114 @@
+/** Writes of one key under any condition that HTTP knows: as a command with a condition where that is enough, else as a transaction. */
+import { assert } from "../../../lib/assert.ts";
+import { ByteReader } from "../../../lib/byte_reader.ts";
+import { ByteWriter } from "../../../lib/byte_writer.ts";
+import type { ProaError } from "../../../lib/errors.ts";
+import { invalidRequest } from "../../../lib/errors.ts";
+import {
+  type CommandResult,
+  type Comparison,
+  readGetAnswer,
+  readTxnResult,
+  txnOperationsMax,
+  writeDelete,
+  writeGet,
+  writePut,
+  writeTxn,
+  writeTxnQuery,
+} from "../../../wire/mod.ts";
+import type { Exchange } from "../request/exchange.ts";
+import { readConditions, type WriteCondition, writeCondition } from "./conditions.ts";
+import { submitCommand } from "./once.ts";
+
+/** A put, with the lease of its key, or a delete. */
+export type KeyWrite =
+  | {
+      readonly kind: "put";
+      readonly key: Uint8Array;
+      readonly value: Uint8Array;
+      readonly lease?: number;
+      readonly ttlMs?: number;
+    }
+  | { readonly kind: "delete"; readonly key: Uint8Array };
+
+/** What the conditional headers demand. Throws INVALID_REQUEST. */
+export function conditionOf(exchange: Exchange, action: string): WriteCondition {
+  return writeCondition(readConditions(exchange.request.headers, action));
+}
+
+/** The result of the command, whose status is `preconditionFailed` where the condition did not hold. */
+export async function writeKey(exchange: Exchange, write: KeyWrite, condition: WriteCondition): Promise<CommandResult> {
+  const writer = new ByteWriter(write.key.length + 64 + ("value" in write ? write.value.length : 0));
+  if (condition.kind === "none" || condition.kind === "revision") {
+    append(writer, write, condition.kind === "none" ? null : condition.revision);
+    return submitCommand(exchange, writer.peek());
+  }
+  const { compare, writesIf } = comparisonsOf(write.key, condition);
+  if (compare.length > txnOperationsMax || isTimed(write)) throw tooMuch(write.kind);
+  append(writer, write, null);
+  const branches = { [String(writesIf)]: writer.take(), [String(!writesIf)]: lookAt(write.key) };
+  writeTxn(writer, {
+    compare,
+    then: branches["true"] ?? new Uint8Array(0),
+    else: branches["false"] ?? new Uint8Array(0),
+  });
+  return resultOf(await submitCommand(exchange, writer.peek()), writesIf);
+}
+
+function isTimed(write: KeyWrite): boolean {
+  return write.kind === "put" && write.ttlMs !== undefined;
+}
+
+function append(writer: ByteWriter, write: KeyWrite, ifRevision: number | null): void {
+  if (write.kind === "put") writePut(writer, { ...write, ifRevision });
+  else writeDelete(writer, { ...write, ifRevision });
+}
+
+/** All comparisons must hold for the first branch, so "one of these" is the else of "none of these". */
+function comparisonsOf(
+  key: Uint8Array,
+  condition: Exclude<WriteCondition, { kind: "none" | "revision" }>,
+): { readonly compare: readonly Comparison[]; readonly writesIf: boolean } {
+  const compareTo = (relation: Comparison["relation"], operand: number): Comparison => ({
+    key,
+    target: "mod_revision",
+    relation,
+    operand,
+  });
+  if (condition.kind === "never") return { compare: [compareTo("<", 0)], writesIf: true };
+  const differs = condition.revisions.map((revision) => compareTo("!=", revision));
+  if (condition.kind === "among") return { compare: differs, writesIf: false };
+  return { compare: [...differs, ...(condition.mustExist ? [compareTo(">", 0)] : [])], writesIf: true };
+}
+
+/** What a write answers whose condition did not hold: the revision that the key has. */
+function lookAt(key: Uint8Array): Uint8Array {
+  const query = new ByteWriter();
+  writeGet(query, key);
+  const branch = new ByteWriter();
+  writeTxnQuery(branch, query.peek());
+  return branch.take();
+}
+
+/** The result of the transaction as the single command would have it. */
+function resultOf(result: CommandResult, writesIf: boolean): CommandResult {
+  if (result.status !== "ok") return result;
+  const { succeeded, operations } = readTxnResult(result.body ?? new Uint8Array(0));
+  const [done] = operations;
+  assert(done !== undefined && done.kind !== "omitted", "result of a conditional write without its one answer");
+  const { status, revision } = result;
+  if (succeeded === writesIf) {
+    if (done.kind === "put") return { status, revision, modRevision: done.modRevision, changed: 1 };
+    return { status, revision, modRevision: 0, changed: done.kind === "delete" ? done.deleted : 0 };
+  }
+  const state = done.kind === "query" ? readGetAnswer(new ByteReader(done.answer)).state : null;
+  return { status: "preconditionFailed", revision, modRevision: state?.modRevision ?? 0, changed: 0 };
+}
+
+function tooMuch(action: string): ProaError {
+  return invalidRequest(
+    action,
+    `a time to live takes one revision as its condition, and no more than ${txnOperationsMax} can be named`,
+    "grant a lease with POST /v1/leases, and put with ?lease=",
+  );
+}

@@ -1,0 +1,87 @@
+/** The conditional headers of HTTP (RFC 9110 §13.1), whose entity tags are the mod revisions of keys. Decides nothing about a write: only the store knows its key. */
+import type { ProaError } from "../../../lib/errors.ts";
+import { invalidRequest } from "../../../lib/errors.ts";
+import type { RequestHeaders } from "../request/exchange.ts";
+
+/** The revisions that a header names; `any`: whichever the key has, as long as it exists. */
+type Named = "any" | readonly number[];
+
+/** What `If-Match` and `If-None-Match` demand of a key; null where a header is not there. */
+export interface Conditions {
+  readonly match: Named | null;
+  readonly noneMatch: Named | null;
+}
+
+/** The same, as far as a command can ask it of the store. */
+export type WriteCondition =
+  | { readonly kind: "none" }
+  /** The key has this mod revision; 0: it does not exist. */
+  | { readonly kind: "revision"; readonly revision: number }
+  /** Its mod revision is one of these, or none of them. */
+  | { readonly kind: "among" | "notAmong"; readonly revisions: readonly number[]; readonly mustExist: boolean }
+  | { readonly kind: "never" };
+
+/** Reads the headers; throws INVALID_REQUEST for what is no list of entity tags. */
+export function readConditions(headers: RequestHeaders, action: string): Conditions {
+  return {
+    match: namedBy(headers, { name: "If-Match", takesWeak: false, action }),
+    noneMatch: namedBy(headers, { name: "If-None-Match", takesWeak: true, action }),
+  };
+}
+
+/** Whether a key with this mod revision is named. */
+export function isNamed(named: Named, revision: number): boolean {
+  return named === "any" || named.includes(revision);
+}
+
+/** What must hold for a write. */
+export function writeCondition({ match, noneMatch }: Conditions): WriteCondition {
+  if (match === null && noneMatch === null) return { kind: "none" };
+  if (match === null && noneMatch === "any") return { kind: "revision", revision: 0 };
+  if (noneMatch === "any") return { kind: "never" };
+  const excluded = noneMatch ?? [];
+  if (match === null || match === "any") return { kind: "notAmong", revisions: excluded, mustExist: match === "any" };
+  const revisions = match.filter((revision) => !excluded.includes(revision));
+  const [first] = revisions;
+  if (first === undefined) return { kind: "never" };
+  return revisions.length === 1 ? { kind: "revision", revision: first } : { kind: "among", revisions, mustExist: true };
+}
+
+/** How a mod revision looks as an entity tag. */
+export function tagOfRevision(revision: number): string {
+  return `"${revision}"`;
+}
+
+/** One element of a list of entity tags, with what separates it from the next. */
+const element = /[ \t]*(?:(W\/)?"([\x21\x23-\x7e\x80-\xff]*)")?[ \t]*(?:,|$)/y;
+
+function namedBy(
+  headers: RequestHeaders,
+  { name, takesWeak, action }: { readonly name: string; readonly takesWeak: boolean; readonly action: string },
+): Named | null {
+  const text = headers.get(name.toLowerCase());
+  if (text === null) return null;
+  if (text.trim() === "*") return "any";
+  const revisions: number[] = [];
+  let count = 0;
+  for (element.lastIndex = 0; element.lastIndex < text.length;) {
+    const found = element.exec(text);
+    if (found === null) throw invalid(action, name, text);
+    const [, weak, tag] = found;
+    if (tag === undefined) continue; // an empty element
+    count++;
+    // A tag that no key ever had matches none: "0", "abc", and a weak one where only strong ones count.
+    if (/^[1-9]\d{0,15}$/.test(tag) && (weak === undefined || takesWeak)) revisions.push(Number(tag));
+  }
+  if (count === 0) throw invalid(action, name, text);
+  return revisions;
+}
+
+function invalid(action: string, name: string, text: string): ProaError {
+  const shown = JSON.stringify(text.slice(0, 100));
+  return invalidRequest(
+    action,
+    `${name} is ${shown}, not a mod revision in double quotes`,
+    `for example ${name}: "42"; several with commas between them, or * for whichever the key has`,
+  );
+}

@@ -1,0 +1,30 @@
+/** Ranges as JSON: bytes that are UTF-8 as text, others in base64. */
+import { jsonBytes, percentEncode } from "../../../client/keys/key_text.ts";
+import { successor } from "../../../lib/key_order.ts";
+import type { RangeAnswer, RangeItem } from "../../../wire/mod.ts";
+
+/** The answer of `GET /v1/kv`. Copies everything it needs. */
+export function rangePage(
+  { revision, more, items }: RangeAnswer,
+  options: { readonly applied: number; readonly keysOnly: boolean },
+): Record<string, unknown> {
+  const last = items.at(-1);
+  return {
+    revision,
+    applied: options.applied,
+    kvs: items.map((item) => itemJson(item, options)),
+    more,
+    ...(more && last !== undefined && { next: percentEncode(successor(last.key)) }),
+  };
+}
+
+function itemJson({ key, state }: RangeItem, { keysOnly }: { readonly keysOnly: boolean }): Record<string, unknown> {
+  return {
+    ...jsonBytes("key", key),
+    ...(!keysOnly && jsonBytes("value", state.value)),
+    create_revision: state.createRevision,
+    mod_revision: state.modRevision,
+    version: state.version,
+    lease: state.lease,
+  };
+}

@@ -1,0 +1,218 @@
+/** The routes under /v1/kv: one key, or a range of keys, as HTTP has it (docs/reference/http.md). */
+import type { ServerResponse } from "../../../net/http/response.ts";
+import { ByteWriter } from "../../../lib/byte_writer.ts";
+import { invalidRequest, ProaError } from "../../../lib/errors.ts";
+import { prefixEnd } from "../../../lib/key_order.ts";
+import {
+  leaseError,
+  readGetAnswer,
+  readGranted,
+  readRangeAnswer,
+  ttlProblem,
+  writeDeleteRange,
+  writeGetAt,
+  writeRange,
+} from "../../../wire/mod.ts";
+import type { CommandResult, KeyRange } from "../../../wire/mod.ts";
+import { submit } from "../request/exchange.ts";
+import type { Batch, Exchange, Handler } from "../request/exchange.ts";
+import { bytesResponse, emptyResponse, jsonResponse } from "../request/responses.ts";
+import {
+  bytesParameter,
+  choiceParameter,
+  decodedBytes,
+  integerParameter,
+  isFoldable,
+  parseQuery,
+  revisionParameter,
+} from "../request/target.ts";
+import type { Query } from "../request/target.ts";
+import { conditionOf, writeKey } from "./conditional_write.ts";
+import { isNamed, readConditions, tagOfRevision } from "./conditions.ts";
+import { rangePage } from "./kv_json.ts";
+import { ttlOfText } from "./lease_routes.ts";
+import { submitCommand } from "./once.ts";
+
+/** Where the path of a key begins. */
+export const keyPathPrefix = "/v1/kv/";
+
+const consistencies = ["linearizable", "lease", "stale"] as const;
+const booleans = ["true", "false"] as const;
+const leaseParameters = ["lease", "ttl"];
+const rangeParameters = ["prefix", "start", "end"];
+const limitMax = 0xffff_ffff;
+
+/** `GET|PUT|DELETE /v1/kv/{key}`: the key is in the path. */
+export const getKeyInPath: Handler = (exchange) =>
+  getKey(exchange, keyInPath(exchange), parseQuery(exchange.target.query, ["consistency", "revision"]));
+export const putKeyInPath: Handler = (exchange) =>
+  putKey(exchange, keyInPath(exchange), parseQuery(exchange.target.query, leaseParameters));
+export const deleteKeyInPath: Handler = (exchange) => deleteKey(exchange, keyInPath(exchange, []));
+
+/** `GET /v1/kv`: one key with `?key=`, else a range. */
+export const getInQuery: Handler = (exchange) => {
+  const query = parseQuery(exchange.target.query, [
+    "key",
+    ...rangeParameters,
+    "limit",
+    "keys_only",
+    "consistency",
+    "revision",
+  ]);
+  const key = keyInQuery(query);
+  return key === null ? listRange(exchange, query) : getKey(exchange, key, query);
+};
+
+/** `PUT /v1/kv?key=`. */
+export const putInQuery: Handler = (exchange) => {
+  const query = parseQuery(exchange.target.query, ["key", ...leaseParameters]);
+  const key = bytesParameter(query, "key");
+  if (key === null) throw invalidRequest("put", "no key is given", "PUT /v1/kv/{key}, or ?key= in the query");
+  return putKey(exchange, key, query);
+};
+
+/** `DELETE /v1/kv`: one key with `?key=`, else a range. */
+export const deleteInQuery: Handler = (exchange) => {
+  const query = parseQuery(exchange.target.query, ["key", ...rangeParameters]);
+  const key = keyInQuery(query);
+  return key === null ? deleteRange(exchange, query) : deleteKey(exchange, key);
+};
+
+async function getKey(exchange: Exchange, key: Uint8Array, query: Query): Promise<ServerResponse> {
+  const conditions = readConditions(exchange.request.headers, "get");
+  const writer = new ByteWriter(key.length + 16);
+  const revision = revisionParameter(query, "revision");
+  writeGetAt(writer, { key, revision });
+  const state = await submit(exchange, read(query, writer), (answer) => {
+    const found = readGetAnswer(answer).state;
+    return found === null ? null : { ...found, value: new Uint8Array(found.value) };
+  });
+  if (state === null) {
+    const when = revision === null ? "" : ` at revision ${revision}`;
+    throw new ProaError("NOT_FOUND", `Cannot get: there is no such key${when}`, { hint: "proa kv ls lists the keys" });
+  }
+  const { match, noneMatch } = conditions;
+  if (match !== null && !isNamed(match, state.modRevision))
+    throw preconditionFailed("get", `the mod revision of the key is ${state.modRevision}`, state.modRevision);
+  const headers = {
+    etag: tagOfRevision(state.modRevision),
+    "x-proa-create-revision": String(state.createRevision),
+    "x-proa-mod-revision": String(state.modRevision),
+    "x-proa-version": String(state.version),
+    "x-proa-lease": String(state.lease),
+  };
+  const { context } = exchange;
+  if (noneMatch !== null && isNamed(noneMatch, state.modRevision))
+    return emptyResponse(context, { status: 304, headers });
+  return bytesResponse(context, { status: 200, headers }, state.value);
+}
+
+async function putKey(exchange: Exchange, key: Uint8Array, query: Query): Promise<ServerResponse> {
+  const { context, request, deadline } = exchange;
+  const hanging = hangingOf(query);
+  const condition = conditionOf(exchange, "put");
+  const bytesMax = context.limits.valueBytesMax;
+  const value = await context.bodies.receive(request, { action: "put", what: "the value", bytesMax, deadline });
+  const result = written("put", await writeKey(exchange, { kind: "put", key, value, ...hanging }, condition));
+  const revisions = { revision: result.revision, mod_revision: result.modRevision };
+  const lease = "ttlMs" in hanging ? { lease: readGranted(result).id } : {};
+  return jsonResponse(context, { status: 200 }, { ...revisions, ...lease });
+}
+
+/** The lease that the key is attached to. */
+function hangingOf(query: Query): { readonly lease?: number } | { readonly ttlMs: number } {
+  const lease = integerParameter(query, "lease", Number.MAX_SAFE_INTEGER);
+  const ttl = query.get("ttl");
+  if (ttl === undefined) return lease === null ? {} : { lease };
+  if (lease !== null) throw invalidRequest("put", "lease and ttl exclude each other", "ttl grants a lease of its own");
+  const ttlMs = ttlOfText("put", ttl);
+  const problem = ttlProblem("put", ttlMs);
+  if (problem !== null) throw new ProaError(problem.code, problem.message);
+  return { ttlMs };
+}
+
+async function deleteKey(exchange: Exchange, key: Uint8Array): Promise<ServerResponse> {
+  const condition = conditionOf(exchange, "delete");
+  const { revision, changed } = written("delete", await writeKey(exchange, { kind: "delete", key }, condition));
+  return jsonResponse(exchange.context, { status: 200 }, { revision, deleted: changed });
+}
+
+async function listRange(exchange: Exchange, query: Query): Promise<ServerResponse> {
+  const range = rangeOf(query, "list") ?? { start: new Uint8Array(0), end: null };
+  const limit = integerParameter(query, "limit", limitMax);
+  const keysOnly = choiceParameter(query, "keys_only", booleans) === "true";
+  const writer = new ByteWriter();
+  writeRange(writer, { ...range, limit, keysOnly, revision: revisionParameter(query, "revision") });
+  const page = await submit(exchange, read(query, writer), (answer, applied) =>
+    rangePage(readRangeAnswer(answer), { applied, keysOnly }),
+  );
+  return jsonResponse(exchange.context, { status: 200 }, page);
+}
+
+async function deleteRange(exchange: Exchange, query: Query): Promise<ServerResponse> {
+  const range = rangeOf(query, "delete");
+  if (range === null)
+    throw invalidRequest("delete", "neither a key nor a range is given", "?key=K, ?prefix=P, or ?start=A&end=B");
+  if (query.get("prefix") === "") throw invalidRequest("delete", "the prefix is empty", "to delete every key: ?start=");
+  if (exchange.request.headers.has("if-match") || exchange.request.headers.has("if-none-match")) {
+    throw invalidRequest("delete", "a range has no revision to match", "leave out If-Match and If-None-Match");
+  }
+  const writer = new ByteWriter();
+  writeDeleteRange(writer, range);
+  const { revision, changed } = written("delete", await submitCommand(exchange, writer.peek()));
+  return jsonResponse(exchange.context, { status: 200 }, { revision, deleted: changed });
+}
+
+function read(query: Query, writer: ByteWriter): Batch {
+  const consistency = choiceParameter(query, "consistency", consistencies) ?? "linearizable";
+  return { kind: "read", consistency, count: 1, body: writer.peek() };
+}
+
+/** The result of a write that was done; throws the error of one that was not. */
+function written(action: "put" | "delete", result: CommandResult): CommandResult {
+  if (result.status === "ok") return result;
+  const error = leaseError(action, result);
+  if (error !== null) throw error;
+  const { modRevision } = result;
+  const why = modRevision === 0 ? "the key does not exist" : `the mod revision of the key is ${modRevision}`;
+  throw preconditionFailed(action, why, modRevision);
+}
+
+function preconditionFailed(action: string, why: string, revision: number): ProaError {
+  return new ProaError("PRECONDITION_FAILED", `Cannot ${action}: ${why}`, {
+    revision,
+    hint: "proa kv get --json shows the key as it is now: decide again by that",
+  });
+}
+
+function keyInPath({ target }: Exchange, known?: readonly string[]): Uint8Array {
+  if (known !== undefined) parseQuery(target.query, known);
+  const text = target.path.slice(keyPathPrefix.length);
+  const inQuery = "the segments . and .. do not survive in a path: use /v1/kv?key=";
+  if (text === "") throw invalidRequest("read the request", "the path names no key", inQuery);
+  if (isFoldable(text))
+    throw invalidRequest("read the request", "the path has a segment . or .., or a backslash", inQuery);
+  return decodedBytes(text, "the key");
+}
+
+/** The key of `?key=`, which excludes a range; null without it. */
+function keyInQuery(query: Query): Uint8Array | null {
+  const key = bytesParameter(query, "key");
+  if (key === null) return null;
+  const other = [...rangeParameters, "limit", "keys_only"].find((name) => query.has(name));
+  if (other !== undefined) throw invalidRequest("read the request", `key and ${other} exclude each other`);
+  return key;
+}
+
+function rangeOf(query: Query, action: string): KeyRange | null {
+  const prefix = bytesParameter(query, "prefix");
+  const start = bytesParameter(query, "start");
+  const end = bytesParameter(query, "end");
+  if (prefix !== null) {
+    if (start !== null || end !== null) throw invalidRequest(action, "prefix excludes start and end");
+    return { start: prefix, end: prefixEnd(prefix) };
+  }
+  if (end?.length === 0)
+    throw invalidRequest(action, "the end is empty", "leave it out for a range without an upper end");
+  return start === null && end === null ? null : { start: start ?? new Uint8Array(0), end };
+}

@@ -1,0 +1,39 @@
+/** The shape of the events of `GET /v1/events`, made of their definition. */
+import { z } from "zod";
+import { type Fact, type Facts, kinds, snakeCase } from "../../../events/mod.ts";
+
+const integer = z.int().min(0);
+
+function factShape({ type, choices, mayBeNone, about }: Fact<unknown>): z.ZodType {
+  const shape = choices === undefined ? shapesOfTypes[type] : z.enum(choices);
+  return (mayBeNone === true ? shape.nullable() : shape).describe(about);
+}
+
+const shapesOfTypes: Readonly<Record<Fact<unknown>["type"], z.ZodType>> = {
+  integer,
+  number: z.number(),
+  boolean: z.boolean(),
+  string: z.string(),
+  integers: z.array(integer),
+};
+
+/** The data of an event. */
+export const nodeEvent = z.union(
+  Object.entries(kinds).map(([kind, { about, facts }]: [string, { readonly about: string; readonly facts: Facts }]) =>
+    z
+      .object({
+        id: z.string().describe("<boot>-<number>"),
+        time: z.iso.datetime().describe("by the clock of the node"),
+        node: integer,
+        boot: integer.describe("how often the node had been started"),
+        term: integer,
+        space: z.string(),
+        kind: z.literal(kind),
+        facts: z.object(
+          Object.fromEntries(Object.entries(facts).map(([name, fact]) => [snakeCase(name), factShape(fact)])),
+        ),
+        text: z.string().describe("a sentence whose subject is the node"),
+      })
+      .describe(about),
+  ),
+);

@@ -1,0 +1,411 @@
+/**
+ * What each route is for, what it takes and what it answers: one entry for each method of each route in routes.ts.
+ * test/api/openapi_test.ts compares them with the routes and with real answers.
+ */
+import type { z } from "zod";
+import { transferBody } from "../cluster/cluster_routes.ts";
+import { enforcementBody, tokenBody } from "../access/sign_in_routes.ts";
+import { newRoleBody, newUserBody, roleChangeBody, userChangeBody } from "../access/user_routes.ts";
+import { compactBody } from "../cluster/compact_routes.ts";
+import { demoBody } from "../cluster/demo_routes.ts";
+import { levelBody } from "../cluster/level_routes.ts";
+import { changeBody } from "../cluster/members_routes.ts";
+import { newSpaceBody, spaceChangeBody } from "../spaces/space_routes.ts";
+import { contentTypes } from "../../../service/metrics/exposition.ts";
+import { nodeEvent } from "./event_schemas.ts";
+import * as shapes from "./schemas.ts";
+
+/** A JSON Schema, as far as parameters need one. */
+type Schema = Readonly<Record<string, unknown>>;
+
+export interface Parameter {
+  readonly description: string;
+  readonly schema: Schema;
+}
+
+export type Content =
+  | { readonly kind: "json"; readonly shape: z.ZodType }
+  /** The raw bytes. */
+  | { readonly kind: "bytes" }
+  /** Lines, under the media type that they have. */
+  | { readonly kind: "text"; readonly type: string }
+  /** Server-sent events, whose data is JSON of this shape. */
+  | { readonly kind: "events"; readonly shape: z.ZodType }
+  | { readonly kind: "none" };
+
+export interface OperationDoc {
+  /** One line, without a full stop. */
+  readonly summary: string;
+  readonly query?: Readonly<Record<string, Parameter>>;
+  readonly headers?: Readonly<Record<string, Parameter>>;
+  readonly body?: Content;
+  /** By status: what an answer carries that is no error, one of these. */
+  readonly answers: Readonly<Record<number, readonly Content[]>>;
+  /** Statuses of the errors that belong to it. */
+  readonly errors: readonly number[];
+}
+
+const text: Schema = { type: "string" };
+const flag: Schema = { type: "string", enum: ["true", "false"] };
+const positive: Schema = { type: "integer", minimum: 1 };
+
+const consistency = (...levels: readonly string[]): Parameter => ({
+  description: "how new the answer must be; linearizable unless given",
+  schema: { type: "string", enum: levels },
+});
+const levels = consistency("linearizable", "lease", "stale");
+const key: Parameter = { description: "the key, percent-encoded bytes", schema: text };
+const range = {
+  prefix: { description: "all keys that begin with this", schema: text },
+  start: { description: "all keys from this one on", schema: text },
+  end: { description: "with start: up to this key, without it", schema: text },
+};
+const limit: Parameter = { description: "at most so many", schema: positive };
+const revision: Parameter = { description: "as it was at this revision", schema: positive };
+const entityTags: Schema = { type: "string", examples: ['"42"', '"42", "43"', "*"] };
+const ifMatch: Parameter = {
+  description: "only if the key has one of these mod revisions, each in double quotes; *: only if it exists",
+  schema: entityTags,
+};
+const ifNoneMatch: Parameter = {
+  description: "only if the key has none of these mod revisions; *: only if it does not exist",
+  schema: entityTags,
+};
+const conditions = { "If-Match": ifMatch, "If-None-Match": ifNoneMatch };
+
+const secret = { "X-Proa-Secret": { description: "the text of the file secret in that directory", schema: text } };
+
+/** The lease that a put attaches its key to. */
+const hanging = {
+  lease: { description: "an existing lease: the key is deleted when it ends", schema: positive },
+  ttl: { description: "grants a lease for the key alone, such as 30s", schema: text },
+};
+
+const json = (shape: z.ZodType): Content => ({ kind: "json", shape });
+const bytes: Content = { kind: "bytes" };
+
+/** By method and path, as routes.ts has them. */
+export const operationDocs: Readonly<Record<string, OperationDoc>> = {
+  "GET /v1/kv/{key}": {
+    summary: "Read one key",
+    query: { consistency: levels, revision },
+    headers: conditions,
+    answers: { 200: [bytes], 304: [{ kind: "none" }] },
+    errors: [400, 404, 410, 412, 503],
+  },
+  "PUT /v1/kv/{key}": {
+    summary: "Write one key",
+    query: hanging,
+    headers: conditions,
+    body: bytes,
+    answers: { 200: [json(shapes.written)] },
+    errors: [400, 404, 409, 412, 413, 422, 503, 504],
+  },
+  "DELETE /v1/kv/{key}": {
+    summary: "Delete one key",
+    headers: conditions,
+    answers: { 200: [json(shapes.deleted)] },
+    errors: [400, 409, 412, 422, 503, 504],
+  },
+  "GET /v1/kv": {
+    summary: "List keys in byte order, or read the one in the query, as raw bytes",
+    query: {
+      key,
+      ...range,
+      limit,
+      keys_only: { description: "without the values", schema: flag },
+      consistency: levels,
+      revision,
+    },
+    headers: conditions,
+    answers: { 200: [json(shapes.page), bytes], 304: [{ kind: "none" }] },
+    errors: [400, 404, 410, 412, 503],
+  },
+  "PUT /v1/kv": {
+    summary: "Write the key in the query",
+    query: { key, ...hanging },
+    headers: conditions,
+    body: bytes,
+    answers: { 200: [json(shapes.written)] },
+    errors: [400, 404, 409, 412, 413, 422, 503, 504],
+  },
+  "DELETE /v1/kv": {
+    summary: "Delete a range of keys in one revision, or the key in the query",
+    query: { key, ...range },
+    headers: conditions,
+    answers: { 200: [json(shapes.deleted)] },
+    errors: [400, 409, 412, 422, 503, 504],
+  },
+  "POST /v1/batch": {
+    summary: "Run many operations in their order, each with a result of its own",
+    body: json(shapes.batch),
+    answers: { 200: [json(shapes.batchResults)] },
+    errors: [400, 413],
+  },
+  "POST /v1/txn": {
+    summary: "Compare, then do one of two lists of operations in one revision",
+    body: json(shapes.txn),
+    answers: { 200: [json(shapes.txnResult)] },
+    errors: [400, 404, 409, 413, 422, 503, 504],
+  },
+  "POST /v1/leases": {
+    summary: "Grant a lease: keys that are attached to it are deleted when it ends",
+    body: json(shapes.grant),
+    answers: { 200: [json(shapes.granted)] },
+    errors: [400, 409, 413, 422, 503, 504],
+  },
+  "GET /v1/leases": {
+    summary: "All leases, in the order of their grants",
+    query: { after: { description: "the next of the page before", schema: positive }, limit },
+    answers: { 200: [json(shapes.leasesPage)] },
+    errors: [400, 503],
+  },
+  "GET /v1/leases/{id}": {
+    summary: "How much time is left to a lease, and its keys",
+    query: { start: { description: "only keys from this one on", schema: text }, limit },
+    answers: { 200: [json(shapes.leasePage)] },
+    errors: [400, 404, 503],
+  },
+  "DELETE /v1/leases/{id}": {
+    summary: "End a lease, and delete its keys in one revision",
+    answers: { 200: [json(shapes.deleted)] },
+    errors: [400, 404, 409, 422, 503, 504],
+  },
+  "POST /v1/leases/{id}/keep-alive": {
+    summary: "Renew a lease: its time starts again",
+    answers: { 200: [json(shapes.granted)] },
+    errors: [400, 404, 409, 422, 503, 504],
+  },
+  "GET /v1/faults": {
+    summary: "What is broken between the nodes on purpose",
+    headers: secret,
+    answers: { 200: [json(shapes.faults)] },
+    errors: [400],
+  },
+  "POST /v1/faults": {
+    summary: "Break and heal links as the directory of --allow-faults says",
+    headers: secret,
+    answers: { 200: [json(shapes.faults)] },
+    errors: [400],
+  },
+  "GET /v1/demo": {
+    summary: "What is broken in a demo on purpose, and which of its nodes run",
+    headers: secret,
+    answers: { 200: [json(shapes.demo)] },
+    errors: [400],
+  },
+  "POST /v1/demo": {
+    summary: "Run proa demo: kill, start, pause and cut off nodes; answers what it prints with --json",
+    headers: secret,
+    body: json(demoBody),
+    answers: { 200: [json(shapes.demoDone)] },
+    errors: [400, 409, 413],
+  },
+  "GET /v1/history": {
+    summary: "The versions of a key that can be read, the newest first",
+    query: {
+      key,
+      below: { description: "only versions older than this revision", schema: positive },
+      limit,
+      consistency: levels,
+    },
+    answers: { 200: [json(shapes.history)] },
+    errors: [400, 503],
+  },
+  "GET /v1/watch": {
+    summary: "Every change once and in order, as server-sent events; the id of an event is its revision",
+    query: {
+      key,
+      ...range,
+      from: { description: "the revision to begin with; what follows the request unless given", schema: positive },
+      initial: { description: "first what is there, as puts of one revision; excludes from", schema: flag },
+      previous: { description: "with the versions that were replaced", schema: flag },
+      only: { description: "only puts, or only deletes", schema: { type: "string", enum: ["put", "delete"] } },
+      progress: { description: "while nothing changes, tell up to which revision nothing is missing", schema: flag },
+    },
+    headers: {
+      "Last-Event-ID": { description: "the id of the last event that was seen; wins over from", schema: text },
+    },
+    answers: { 200: [{ kind: "events", shape: shapes.watchedRevision }] },
+    errors: [400, 404, 410, 503],
+  },
+  "GET /v1/events": {
+    summary: "What this node does, as server-sent events: elections, votes, entries on their way, and more",
+    query: {
+      kinds: { description: "only these kinds or topics, with commas between them", schema: text },
+      last: { description: "of what is kept, at most the newest so many", schema: positive },
+      follow: { description: "false: end after what is kept, instead of going on with what happens", schema: flag },
+    },
+    headers: {
+      "Last-Event-ID": { description: "the id of the last event that was seen: go on after it", schema: text },
+    },
+    answers: { 200: [{ kind: "events", shape: nodeEvent }] },
+    errors: [400, 503],
+  },
+  "GET /v1/settings": {
+    summary: "The settings of the cluster",
+    answers: { 200: [json(shapes.settings)] },
+    errors: [400, 503],
+  },
+  "PATCH /v1/settings": {
+    summary: "Change settings of the cluster; answers with all of them",
+    body: json(shapes.settingsChange),
+    answers: { 200: [json(shapes.settings)] },
+    errors: [400, 503, 504],
+  },
+  "GET /v1/snapshot": {
+    summary: "The whole store as one file, for proa snapshot restore",
+    query: { consistency: consistency("linearizable", "stale") },
+    answers: { 200: [bytes] },
+    errors: [400, 503],
+  },
+  "POST /v1/leader/transfer": {
+    summary: "Hand leadership over, to the most caught-up node unless one is named",
+    body: json(transferBody),
+    answers: { 200: [json(shapes.transferred)] },
+    errors: [400, 409, 413, 503, 504],
+  },
+  "GET /v1/spaces": {
+    summary: "All spaces, default first: who has them, and how full they are",
+    answers: { 200: [json(shapes.spaces)] },
+    errors: [400, 503],
+  },
+  "POST /v1/spaces": {
+    summary: "Create a space: a store of its own, with its own log, revisions, leases and leader",
+    body: json(newSpaceBody),
+    answers: { 200: [json(shapes.space)] },
+    errors: [400, 409, 413, 503],
+  },
+  "GET /v1/spaces/{space}": {
+    summary: "One space",
+    answers: { 200: [json(shapes.space)] },
+    errors: [400, 404, 503],
+  },
+  "PATCH /v1/spaces/{space}": {
+    summary: "Change the quota of a space, or who has it",
+    body: json(spaceChangeBody),
+    answers: { 200: [json(shapes.space)] },
+    errors: [400, 404, 413, 503],
+  },
+  "DELETE /v1/spaces/{space}": {
+    summary: "Remove a space with all that is in it",
+    answers: { 200: [json(shapes.spaceRemoved)] },
+    errors: [400, 404, 503],
+  },
+  "GET /v1/members": {
+    summary: "The members of the cluster, as this node knows them",
+    answers: { 200: [json(shapes.members)] },
+    errors: [400, 503],
+  },
+  "POST /v1/members": {
+    summary: "Add a learner, promote it, remove a node, or name the voters",
+    body: json(changeBody),
+    answers: { 200: [json(shapes.membersChanged)] },
+    errors: [400, 404, 409, 413, 503, 504],
+  },
+  "POST /v1/compact": {
+    summary: "Forget what only revisions below this one show, before the settings of the history do",
+    body: json(compactBody),
+    answers: { 200: [json(shapes.compacted)] },
+    errors: [400, 404, 410, 413, 503, 504],
+  },
+  "POST /v1/level": {
+    summary:
+      "Let the log hold what needs this level, once every member has reached it: older builds cannot take part afterwards",
+    body: json(levelBody),
+    answers: { 200: [json(shapes.agreed)] },
+    errors: [400, 409, 413, 503, 504],
+  },
+  "GET /v1/nodes": {
+    summary: "What each node of the cluster says about itself, asked through this one; needs no quorum",
+    answers: { 200: [json(shapes.nodes)] },
+    errors: [400],
+  },
+  "GET /v1/auth": {
+    summary: "Whether requests need a user, and which one this has",
+    answers: { 200: [json(shapes.signedIn)] },
+    errors: [400],
+  },
+  "POST /v1/auth": {
+    summary: "Let requests need a user from now on, or no longer",
+    body: json(enforcementBody),
+    answers: { 200: [json(shapes.enforcement)] },
+    errors: [400, 409],
+  },
+  "POST /v1/auth/token": {
+    summary: "Sign in: a token for a name and a password, to be sent as Authorization: Bearer",
+    body: json(tokenBody),
+    answers: { 200: [json(shapes.token)] },
+    errors: [400, 401],
+  },
+  "GET /v1/users": { summary: "All users", answers: { 200: [json(shapes.users)] }, errors: [400] },
+  "POST /v1/users": {
+    summary: "Add a user, with a password, or with null for one that comes with a certificate",
+    body: json(newUserBody),
+    answers: { 200: [json(shapes.user)] },
+    errors: [400, 404, 409],
+  },
+  "GET /v1/users/{name}": { summary: "One user", answers: { 200: [json(shapes.user)] }, errors: [400, 404] },
+  "PATCH /v1/users/{name}": {
+    summary: "Change a password, or give and take roles",
+    body: json(userChangeBody),
+    answers: { 200: [json(shapes.user)] },
+    errors: [400, 404, 409],
+  },
+  "DELETE /v1/users/{name}": {
+    summary: "Delete a user: its tokens count no more",
+    answers: { 200: [json(shapes.removed)] },
+    errors: [400, 404],
+  },
+  "GET /v1/roles": { summary: "All roles, and what they allow", answers: { 200: [json(shapes.roles)] }, errors: [400] },
+  "POST /v1/roles": {
+    summary: "Add a role",
+    body: json(newRoleBody),
+    answers: { 200: [json(shapes.role)] },
+    errors: [400, 409],
+  },
+  "GET /v1/roles/{name}": { summary: "One role", answers: { 200: [json(shapes.role)] }, errors: [400, 404] },
+  "PATCH /v1/roles/{name}": {
+    summary: "Let a role do more, or less",
+    body: json(roleChangeBody),
+    answers: { 200: [json(shapes.role)] },
+    errors: [400, 404],
+  },
+  "DELETE /v1/roles/{name}": {
+    summary: "Delete a role, and take it from all users",
+    answers: { 200: [json(shapes.removed)] },
+    errors: [400, 404],
+  },
+  "GET /v1/openapi.json": {
+    summary: "This document",
+    answers: { 200: [json(shapes.document)] },
+    errors: [400],
+  },
+  "GET /api/status": {
+    summary: "What the node says about itself; never waits",
+    answers: { 200: [json(shapes.status)] },
+    errors: [400],
+  },
+  "GET /v1/machine": {
+    summary: "What the node runs on and how it was started, for those who look for what is wrong",
+    query: { sync: { description: "measures the disk, which writes a small file beside the log", schema: flag } },
+    answers: { 200: [json(shapes.machine)] },
+    errors: [400],
+  },
+  "GET /metrics": {
+    summary: "What the node counts and measures, for Prometheus; as OpenMetrics where Accept names it",
+    answers: { 200: Object.values(contentTypes).map((type) => ({ kind: "text", type })) },
+    errors: [400],
+  },
+  "GET /livez": { summary: "Is the process responsive", answers: { 200: [json(shapes.alive)] }, errors: [] },
+  "GET /readyz": {
+    summary: "Can it serve a linearizable request now",
+    answers: { 200: [json(shapes.alive)], 503: [json(shapes.unready)] },
+    errors: [],
+  },
+  "GET /rpc": {
+    summary: "Upgrade to WebSocket: the binary batch protocol",
+    answers: { 101: [{ kind: "none" }] },
+    errors: [400],
+  },
+};

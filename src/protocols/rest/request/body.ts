@@ -1,0 +1,102 @@
+/** Receives request bodies within limits of size, time and memory. */
+import type { ServerRequest } from "../../../net/http/types.ts";
+import { invalidRequest, ProaError } from "../../../lib/errors.ts";
+import { readJson } from "../../../lib/json.ts";
+import type { Clock } from "../../../node/mod.ts";
+import type { ServiceLimits } from "../../../service/limits.ts";
+
+export interface BodyRequest {
+  /** Every error begins with "Cannot <action>: <what>". */
+  readonly action: string;
+  readonly what: string;
+  readonly bytesMax: number;
+  /** When the body must be here, on the clock of the receiver. */
+  readonly deadline: number;
+}
+
+export class BodyReceiver {
+  private readonly clock: Clock;
+  private readonly limits: ServiceLimits;
+  /** What bodies that are being received may grow to, together. */
+  private reservedBytes = 0;
+
+  constructor(clock: Clock, limits: ServiceLimits) {
+    this.clock = clock;
+    this.limits = limits;
+  }
+
+  /** The whole body, which the caller owns. Throws TOO_LARGE, OVERLOADED, or INVALID_REQUEST where it does not arrive, or is not the whole as it is. */
+  async receive(request: ServerRequest, wanted: BodyRequest): Promise<Uint8Array> {
+    refuseCoded(request, wanted);
+    const declared = request.headers.get("content-length");
+    const bytes = declared === null ? wanted.bytesMax : Number(declared);
+    if (bytes > wanted.bytesMax) throw tooLarge(wanted, `${bytes} bytes`);
+    const { body } = request;
+    if (body === null) return new Uint8Array(0);
+    if (this.reservedBytes + bytes > this.limits.receivingBytesMax) throw overloaded(wanted);
+    this.reservedBytes += bytes;
+    try {
+      return await this.beforeDeadline(readStream(body, wanted), wanted);
+    } finally {
+      this.reservedBytes -= bytes;
+    }
+  }
+
+  private beforeDeadline(body: Promise<Uint8Array>, wanted: BodyRequest): Promise<Uint8Array> {
+    return new Promise((resolve, reject) => {
+      const cancel = this.clock.at(wanted.deadline, () => {
+        reject(invalidRequest(wanted.action, `${wanted.what} did not arrive in time`));
+      });
+      body.then(resolve, (error: unknown) => {
+        reject(error instanceof ProaError ? error : brokenOff(wanted, error));
+      });
+      body.finally(cancel).catch(() => undefined);
+    });
+  }
+}
+
+/** The JSON value of a received body; undefined where it is text and not JSON. Throws INVALID_REQUEST where it is no text, or nested too deep. */
+export function jsonOfBody(bytes: Uint8Array, { action, what }: Pick<BodyRequest, "action" | "what">): unknown {
+  const reading = readJson(bytes);
+  if (reading.ok) return reading.value;
+  if (reading.cause === "syntax") return undefined; // the caller shows what it expected
+  throw invalidRequest(action, `${what} cannot be read: ${reading.reason}`);
+}
+
+/** Refuses what would be stored as something else than the client means: a compressed value has lost its header when it is read, and a part would replace the whole. */
+function refuseCoded({ headers }: ServerRequest, { action, what }: BodyRequest): void {
+  const coding = headers.get("content-encoding")?.trim() ?? "";
+  if (!/^(?:identity)?$/i.test(coding))
+    throw invalidRequest(action, `${what} has the content coding ${coding}`, "send it without Content-Encoding");
+  if (headers.has("content-range"))
+    throw invalidRequest(action, `${what} is only a part`, "send all of it, without Content-Range");
+}
+
+async function readStream(stream: AsyncIterable<Uint8Array>, wanted: BodyRequest): Promise<Uint8Array> {
+  const chunks: Uint8Array[] = [];
+  let length = 0;
+  for await (const chunk of stream) {
+    length += chunk.length;
+    if (length > wanted.bytesMax) throw tooLarge(wanted, `more than ${wanted.bytesMax} bytes`);
+    chunks.push(chunk);
+  }
+  return new Uint8Array(Buffer.concat(chunks, length));
+}
+
+function tooLarge(wanted: BodyRequest, size: string): ProaError {
+  return new ProaError(
+    "TOO_LARGE",
+    `Cannot ${wanted.action}: ${wanted.what} has ${size}, the limit is ${wanted.bytesMax}`,
+  );
+}
+
+function overloaded(wanted: BodyRequest): ProaError {
+  return new ProaError("OVERLOADED", `Cannot ${wanted.action}: too many request bodies are being received`, {
+    hint: "nothing was changed: try again with fewer requests at once",
+  });
+}
+
+/** The client disconnected or broke the rules of HTTP: no runtime has an error of its own for either. */
+function brokenOff(wanted: BodyRequest, cause: unknown): ProaError {
+  return new ProaError("INVALID_REQUEST", `Cannot ${wanted.action}: ${wanted.what} broke off`, { cause });
+}

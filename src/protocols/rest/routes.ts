@@ -1,0 +1,221 @@
+/** Which handler answers which request; everything that no handler takes is refused here, with what there is instead. */
+import type { ServerResponse } from "../../net/http/response.ts";
+import type { ProaError } from "../../lib/errors.ts";
+import { invalidRequest } from "../../lib/errors.ts";
+import { getLive, getReady, getStatus, postTransfer } from "./cluster/cluster_routes.ts";
+import { getAuth, postAuth, postToken } from "./access/sign_in_routes.ts";
+import {
+  deleteRole,
+  deleteUser,
+  getRole,
+  getRoles,
+  getUser,
+  getUsers,
+  isRolePath,
+  isUserPath,
+  patchRole,
+  patchUser,
+  postRoles,
+  postUsers,
+} from "./access/user_routes.ts";
+import { postCompact } from "./cluster/compact_routes.ts";
+import { postLevel } from "./cluster/level_routes.ts";
+import { getMachine } from "./cluster/machine_route.ts";
+import { getMembers, postMembers } from "./cluster/members_routes.ts";
+import { getNodes } from "./cluster/nodes_routes.ts";
+import { getSettings, patchSettings } from "./cluster/settings_routes.ts";
+import { getSnapshot } from "./cluster/snapshot_routes.ts";
+import { getEvents } from "./events/event_routes.ts";
+import { groupZero } from "../../service/group.ts";
+import { postBatch } from "./keys/batch_routes.ts";
+import { getHistory } from "./keys/history_routes.ts";
+import {
+  deleteInQuery,
+  deleteKeyInPath,
+  getInQuery,
+  getKeyInPath,
+  keyPathPrefix,
+  putInQuery,
+  putKeyInPath,
+} from "./keys/kv_routes.ts";
+import {
+  deleteLease,
+  getLease,
+  getLeases,
+  isKeepAlivePath,
+  isLeasePath,
+  postKeepAlive,
+  postLeases,
+} from "./keys/lease_routes.ts";
+import { postTxn } from "./keys/txn_routes.ts";
+import { getMetrics } from "./metrics_route.ts";
+import {
+  ensureAllowed,
+  type Exchange,
+  forAnybody,
+  forKeys,
+  forRoot,
+  forUsers,
+  type Handler,
+  type RequestHeaders,
+  type Route,
+} from "./request/exchange.ts";
+import { emptyResponse, errorResponse, jsonResponse, viewHeaders } from "./request/responses.ts";
+import { parseQuery } from "./request/target.ts";
+import type { SpaceTarget } from "./spaces/in_space.ts";
+import { deleteSpace, getSpace, getSpaces, isSpacePath, patchSpace, postSpaces } from "./spaces/space_routes.ts";
+import { getWatch } from "./watch/watch_routes.ts";
+
+const openRpc: Handler = ({ context, request, upgrade }) => {
+  const response = request.method === "GET" ? upgrade(viewHeaders(context)) : null;
+  if (response !== null) return response;
+  throw invalidRequest(
+    "open /rpc",
+    "the request is not a WebSocket handshake",
+    "it speaks the binary batch protocol; everything else is under /v1",
+  );
+};
+
+/** Loads what makes the document when it is asked for: few ever do. */
+const getOpenapi: Handler = async ({ context, target }) => {
+  parseQuery(target.query, []);
+  const { openapiDocument } = await import("./openapi/document.ts");
+  const { node } = context;
+  return jsonResponse(context, { status: 200 }, openapiDocument(context.routes, node.status(groupZero).version));
+};
+
+/** Those about one space: as they are here about `default`, and behind `/v1/spaces/{space}` about any. */
+const routesOfSpaces: readonly Route[] = [
+  {
+    path: `${keyPathPrefix}{key}`,
+    matches: (path) => path.startsWith(keyPathPrefix),
+    methods: { GET: forKeys(getKeyInPath), PUT: forKeys(putKeyInPath), DELETE: forKeys(deleteKeyInPath) },
+    takesId: true,
+  },
+  {
+    ...exact("/v1/kv", { GET: forKeys(getInQuery), PUT: forKeys(putInQuery), DELETE: forKeys(deleteInQuery) }),
+    takesId: true,
+  },
+  exact("/v1/batch", { POST: forKeys(postBatch) }),
+  { ...exact("/v1/txn", { POST: forKeys(postTxn) }), takesId: true },
+  { ...exact("/v1/leases", { GET: forKeys(getLeases), POST: forKeys(postLeases) }), takesId: true },
+  {
+    path: "/v1/leases/{id}",
+    matches: isLeasePath,
+    methods: { GET: forKeys(getLease), DELETE: forKeys(deleteLease) },
+    takesId: true,
+  },
+  {
+    path: "/v1/leases/{id}/keep-alive",
+    matches: isKeepAlivePath,
+    methods: { POST: forKeys(postKeepAlive) },
+    takesId: true,
+  },
+  exact("/v1/history", { GET: forKeys(getHistory) }),
+  exact("/v1/watch", { GET: forKeys(getWatch) }),
+  exact("/v1/events", { GET: forUsers(getEvents) }),
+  exact("/v1/nodes", { GET: forUsers(getNodes) }),
+  exact("/v1/settings", { GET: forUsers(getSettings), PATCH: forRoot(patchSettings) }),
+  exact("/v1/snapshot", { GET: forRoot(getSnapshot) }), // with the digests of all passwords
+  exact("/v1/leader/transfer", { POST: forRoot(postTransfer) }),
+  exact("/v1/compact", { POST: forRoot(postCompact) }),
+  exact("/api/status", { GET: forUsers(getStatus) }),
+  exact("/readyz", { GET: forAnybody(getReady) }),
+  exact("/rpc", { GET: forAnybody(openRpc) }), // each of its frames is checked
+];
+
+/** Those about the node, and about the whole cluster. */
+const routesOfNodes: readonly Route[] = [
+  exact("/v1/spaces", { GET: forUsers(getSpaces), POST: forRoot(postSpaces) }),
+  {
+    path: "/v1/spaces/{space}",
+    matches: isSpacePath,
+    methods: { GET: forUsers(getSpace), PATCH: forRoot(patchSpace), DELETE: forRoot(deleteSpace) },
+  },
+  exact("/v1/members", { GET: forUsers(getMembers), POST: forRoot(postMembers) }),
+  exact("/v1/level", { POST: forRoot(postLevel) }),
+  exact("/v1/auth", { GET: forAnybody(getAuth), POST: forRoot(postAuth) }),
+  exact("/v1/auth/token", { POST: forAnybody(postToken) }),
+  exact("/v1/users", { GET: forRoot(getUsers), POST: forRoot(postUsers) }),
+  {
+    path: "/v1/users/{name}",
+    matches: isUserPath,
+    methods: { GET: forUsers(getUser), PATCH: forUsers(patchUser), DELETE: forRoot(deleteUser) },
+  },
+  exact("/v1/roles", { GET: forRoot(getRoles), POST: forRoot(postRoles) }),
+  {
+    path: "/v1/roles/{name}",
+    matches: isRolePath,
+    methods: { GET: forUsers(getRole), PATCH: forRoot(patchRole), DELETE: forRoot(deleteRole) },
+  },
+  exact("/v1/machine", { GET: forUsers(getMachine) }),
+  exact("/v1/openapi.json", { GET: forUsers(getOpenapi) }),
+  exact("/metrics", { GET: forUsers(getMetrics) }),
+  exact("/livez", { GET: forAnybody(getLive) }),
+];
+
+/** Those of every node. The first that matches answers. */
+export const routes: readonly Route[] = [
+  ...routesOfSpaces.map((route) => ({ ...route, inSpaces: true }) as const),
+  ...routesOfNodes,
+];
+
+/** Answers `exchange` as `route` does, or says that there is none; HEAD as GET, so that the caller has to drop the body. Throws a {@link ProaError} where its handler does. */
+export async function answer(exchange: Exchange, route: Route | undefined): Promise<ServerResponse> {
+  const { request, target, context } = exchange;
+  const isOptions = request.method === "OPTIONS";
+  if (isOptions && target.path === "/") return emptyResponse(context, { status: 204, headers: { allow: anyMethod } });
+  if (route === undefined) return errorResponse(context, unknownRoute(target.path, context.routes), { status: 404 });
+  const allow = allowedBy(route);
+  if (isOptions) return emptyResponse(context, { status: 204, headers: { allow } });
+  const method = request.method === "HEAD" ? "GET" : request.method;
+  const served = Object.hasOwn(route.methods, method) ? route.methods[method] : undefined;
+  if (served !== undefined) {
+    if (route.takesId !== true || method === "GET") refuseId(request.headers, `${method} ${route.path}`);
+    const { needs } = served;
+    if (needs !== "nothing")
+      await ensureAllowed(exchange, (caller) => exchange.context.access.problemWithNeed(caller, needs));
+    return served.handler(exchange);
+  }
+  return errorResponse(context, wrongMethod(route, request.method, allow), { status: 405, headers: { allow } });
+}
+
+/** What `OPTIONS` says of the server as a whole: some route takes it. */
+const anyMethod = "GET, HEAD, PUT, POST, PATCH, DELETE";
+
+function allowedBy({ methods }: Route): string {
+  return [...Object.keys(methods), ...(Object.hasOwn(methods, "GET") ? ["HEAD"] : [])].join(", ");
+}
+
+/** A request that its client believes to be repeatable must not be taken for one. */
+function refuseId(headers: RequestHeaders, what: string): void {
+  if (!headers.has("idempotency-key")) return;
+  throw invalidRequest(
+    `${what} with an Idempotency-Key`,
+    "this request does not take one",
+    "leave it out, or write with PUT, DELETE, POST /v1/txn or POST /v1/leases",
+  );
+}
+
+/** The route of a path, or of what it means in the space that it names. */
+export function routeOf(all: readonly Route[], path: string, inSpace: SpaceTarget | null): Route | undefined {
+  if (inSpace === null) return all.find(({ matches }) => matches(path));
+  return all.find(({ matches, inSpaces }) => inSpaces === true && matches(inSpace.path));
+}
+
+function exact(path: string, methods: Route["methods"]): Route {
+  return { path, matches: (asked) => asked === path, methods };
+}
+
+function unknownRoute(path: string, routes: readonly Route[]): ProaError {
+  const shown = path.length > 100 ? `${path.slice(0, 100)}…` : path;
+  return invalidRequest(
+    `serve ${shown}`,
+    "there is no such route",
+    `there is ${routes.map((route) => route.path).join(", ")}`,
+  );
+}
+
+function wrongMethod(route: Route, method: string, allow: string): ProaError {
+  return invalidRequest(`${method} ${route.path}`, "the method is not allowed", `use ${allow}`);
+}

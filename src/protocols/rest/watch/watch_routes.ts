@@ -1,0 +1,193 @@
+/** `GET /v1/watch`: changes as server-sent events, one for each revision, read from the history as fast as the client takes them. */
+import { ServerResponse } from "../../../net/http/response.ts";
+import { futureWatch } from "../../../client/call_errors.ts";
+import { eventJson } from "../../../client/watch/event_json.ts";
+import { invalidRequestTo, ProaError } from "../../../lib/errors.ts";
+import { prefixEnd, successor } from "../../../lib/key_order.ts";
+import { readChangesAnswer } from "../../../wire/mod.ts";
+import type { Change, ChangesAnswer, ChangesPlace, ChangesQuery, KeyRange } from "../../../wire/mod.ts";
+import { ensureAllowed, newestRevision } from "../request/exchange.ts";
+import type { Exchange, Handler, RequestHeaders } from "../request/exchange.ts";
+import { streamed, viewHeaders } from "../request/responses.ts";
+import { bytesParameter, choiceParameter, parseQuery } from "../request/target.ts";
+import type { Query } from "../request/target.ts";
+import { WatchState } from "./watch_state.ts";
+
+const invalid = invalidRequestTo("watch", "for example /v1/watch?prefix=config/&from=42");
+
+const parameters = ["key", "prefix", "start", "end", "from", "initial", "previous", "only", "progress"];
+const booleans = ["true", "false"] as const;
+const kinds = ["put", "delete"] as const;
+
+export const getWatch: Handler = async (exchange) => {
+  const { context, request, target } = exchange;
+  const query = parseQuery(target.query, parameters);
+  const wanted = {
+    kind: "changes",
+    ...rangeOf(query),
+    previous: choiceParameter(query, "previous", booleans) === "true",
+    only: choiceParameter(query, "only", kinds),
+  } as const;
+  const withProgress = choiceParameter(query, "progress", booleans) === "true";
+  const state = await stateOf(exchange, query, wanted);
+  const from = state === null ? fromOf(query, request.headers) : state.revision + 1;
+  const isAhead = from === null || from > context.node.view(context.group).revision + 1;
+  const newest = isAhead ? await newestRevision(exchange) : 0; // this node lags, or the store never had that revision
+  if (isAhead && from !== null && from > newest + 1) throw futureWatch(from, newest);
+  const revision = from ?? newest + 1;
+  const place = { revision: Math.max(2, revision), skip: 0 };
+  await ensureAllowed(exchange, (caller) =>
+    context.access.problemWithQuery(caller, { ...wanted, from: place }, context.space),
+  );
+  const watch = new Watch({ ...wanted, from: place }, { withProgress, state }, exchange);
+  if (request.method !== "HEAD") await watch.begin(); // so that what cannot begin is refused like any other request
+  const headers = {
+    ...viewHeaders(context),
+    "content-type": "text/event-stream",
+    "cache-control": "no-store",
+    ...streamed,
+  };
+  return new ServerResponse(request.method === "HEAD" ? null : watch.stream(), { status: 200, headers });
+};
+
+/** What precedes the changes; null: nothing, as for a client that has seen it and reconnects. */
+async function stateOf(exchange: Exchange, query: Query, wanted: KeyRange & Pick<ChangesQuery, "only">) {
+  if (choiceParameter(query, "initial", booleans) !== "true") return null;
+  if (query.has("from")) throw invalid("from and initial exclude each other");
+  if (exchange.request.headers.has("last-event-id")) return null;
+  const { start, end } = wanted.only === "delete" ? noKeys : wanted; // what is there was put
+  return WatchState.begin(exchange, { start, end });
+}
+
+/** A range without a key. */
+const noKeys = { start: Uint8Array.of(0), end: Uint8Array.of(0) };
+
+/** The interval of keep-alive comments while nothing changes: shorter than what proxies and clients take for a dead connection. Milliseconds. */
+const quietMs = 3000;
+
+/** One stream: its position, and its next event. */
+class Watch {
+  private readonly exchange: Exchange;
+  private readonly withProgress: boolean;
+  private state: WatchState | null;
+  private query: ChangesQuery;
+  /** What was read before the stream began. */
+  private first: ChangesAnswer | null = null;
+  private cancelPoll: () => void = () => undefined;
+  private reported: number;
+
+  constructor(
+    query: ChangesQuery,
+    { withProgress, state }: { readonly withProgress: boolean; readonly state: WatchState | null },
+    exchange: Exchange,
+  ) {
+    this.query = query;
+    this.withProgress = withProgress;
+    this.state = state;
+    this.exchange = exchange;
+    this.reported = query.from.revision - 1;
+  }
+
+  /** Throws COMPACTED, OVERLOADED or STOPPING. */
+  async begin(): Promise<void> {
+    this.first = await this.poll(1);
+  }
+
+  /** Written as the client reads: nothing is kept for one that does not. */
+  stream(): ReadableStream<Uint8Array<ArrayBuffer>> {
+    return new ReadableStream(
+      {
+        pull: async (controller) => {
+          try {
+            controller.enqueue(utf8.encode(await this.next()));
+          } catch (error) {
+            if (!(error instanceof ProaError)) throw error;
+            controller.enqueue(utf8.encode(`event: error\ndata: ${JSON.stringify(error)}\n\n`));
+            controller.close();
+          }
+        },
+        cancel: () => {
+          this.cancelPoll();
+        },
+      },
+      { highWaterMark: 0 },
+    );
+  }
+
+  private async next(): Promise<string> {
+    if (this.state !== null) {
+      const { text, isLast } = await this.state.next();
+      if (isLast) this.state = null;
+      return text;
+    }
+    const { changes, next } = this.first ?? (await this.poll(quietMs));
+    this.first = null;
+    this.query = { ...this.query, from: next };
+    const newest = next.revision - 1;
+    if (changes.length > 0) {
+      this.reported = newest;
+      return revisionsText(changes, next);
+    }
+    if (!this.withProgress || next.skip > 0 || newest <= this.reported) return `: revision ${newest}\n\n`;
+    this.reported = newest;
+    return `event: progress\nid: ${newest}\ndata: ${JSON.stringify({ revision: newest })}\n\n`;
+  }
+
+  private poll(timeoutMs: number): Promise<ChangesAnswer> {
+    return new Promise((resolve, reject) => {
+      const { context, caller } = this.exchange;
+      this.cancelPoll = context.watches.poll({ query: this.query, timeoutMs, caller }, (outcome) => {
+        if (outcome.kind === "failed") reject(outcome.error);
+        else resolve(readChangesAnswer(new Uint8Array(outcome.body))); // a copy: the body is only lent
+      });
+    });
+  }
+}
+
+const utf8 = new TextEncoder();
+
+/** One event for each revision. One that continues in the next portion has `more` and no id, so that no client takes it for complete. */
+function revisionsText(changes: readonly Change[], next: ChangesPlace): string {
+  let text = "";
+  for (let at = 0; at < changes.length;) {
+    const revision = changes[at]?.state.modRevision ?? 0;
+    const begin = at;
+    while (changes[at]?.state.modRevision === revision) at++;
+    const more = next.revision === revision;
+    const data = { revision, events: changes.slice(begin, at).map(jsonOf), ...(more && { more }) };
+    text += `${more ? "" : `id: ${revision}\n`}data: ${JSON.stringify(data)}\n\n`;
+  }
+  return text;
+}
+
+function jsonOf({ key, state, previous }: Change): Readonly<Record<string, unknown>> {
+  return eventJson({ key, modRevision: state.modRevision, now: state.version === 0 ? null : state, previous });
+}
+
+function rangeOf(query: Query): KeyRange {
+  const key = bytesParameter(query, "key");
+  const prefix = bytesParameter(query, "prefix");
+  const start = bytesParameter(query, "start");
+  const end = bytesParameter(query, "end");
+  const ways = [key !== null, prefix !== null, start !== null || end !== null].filter(Boolean).length;
+  if (ways > 1) throw invalid("key, prefix, and start with end exclude each other");
+  if (key?.length === 0) throw invalid("the key is empty");
+  if (end?.length === 0) throw invalid("the end is empty: leave it out for a range without an upper end");
+  if (key !== null) return { start: key, end: successor(key) };
+  if (prefix !== null) return { start: prefix, end: prefixEnd(prefix) };
+  return { start: start ?? new Uint8Array(0), end };
+}
+
+/** The first wanted revision: after the last event that the client has seen, else as the query says; null: from now on. */
+function fromOf(query: Query, headers: RequestHeaders): number | null {
+  const seen = headers.get("last-event-id");
+  if (seen !== null) return revisionOf(seen, "Last-Event-ID") + 1;
+  const from = query.get("from");
+  return from === undefined ? null : revisionOf(from, "the query parameter from");
+}
+
+function revisionOf(text: string, what: string): number {
+  const revision = /^\d{1,16}$/.test(text) ? Number(text) : NaN;
+  if (Number.isSafeInteger(revision)) return revision;
+  throw invalid(`${what} is ${JSON.stringify(text)}, not a revision`);
+}

@@ -1,0 +1,64 @@
+/** The keys that exist when a watch over HTTP begins: as events of one revision, read page by page at the client's speed. */
+import { eventJson } from "../../../client/watch/event_json.ts";
+import { ByteWriter } from "../../../lib/byte_writer.ts";
+import { successor } from "../../../lib/key_order.ts";
+import { readRangeAnswer, writeRange } from "../../../wire/mod.ts";
+import type { KeyRange } from "../../../wire/mod.ts";
+import { submit } from "../request/exchange.ts";
+import type { Exchange } from "../request/exchange.ts";
+
+/** One page of the state, at the revision of the first one. */
+interface StatePage {
+  readonly revision: number;
+  readonly events: readonly Readonly<Record<string, unknown>>[];
+  /** The start of the page that follows; null on the last one. */
+  readonly next: Uint8Array | null;
+}
+
+export class WatchState {
+  private page: StatePage;
+
+  private constructor(
+    private readonly exchange: Exchange,
+    private readonly range: KeyRange,
+    first: StatePage,
+  ) {
+    this.page = first;
+  }
+
+  /** Reads the first page. Rejects as every read does. */
+  static async begin(exchange: Exchange, range: KeyRange): Promise<WatchState> {
+    return new WatchState(exchange, range, await readPage(exchange, range, null));
+  }
+
+  get revision(): number {
+    return this.page.revision;
+  }
+
+  /** The next event, and whether it was the last: only that has an id, so that a stream that ended before it starts again from the first. */
+  async next(): Promise<{ readonly text: string; readonly isLast: boolean }> {
+    const { revision, events, next } = this.page;
+    const isLast = next === null;
+    const data = { revision, initial: true, events, ...(!isLast && { more: true }) };
+    if (!isLast) {
+      const { context } = this.exchange;
+      const deadline = context.clock.now() + context.limits.timeoutMsDefault;
+      this.page = await readPage({ ...this.exchange, deadline }, { start: next, end: this.range.end }, revision);
+    }
+    return { text: `${isLast ? `id: ${revision}\n` : ""}data: ${JSON.stringify(data)}\n\n`, isLast };
+  }
+}
+
+function readPage(exchange: Exchange, range: KeyRange, revision: number | null): Promise<StatePage> {
+  const writer = new ByteWriter();
+  writeRange(writer, { ...range, limit: null, keysOnly: false, revision });
+  const batch = { kind: "read", consistency: "linearizable", count: 1, body: writer.peek() } as const;
+  return submit(exchange, batch, (answer) => {
+    const { revision, more, items } = readRangeAnswer(answer);
+    const events = items.map(({ key, state }) =>
+      eventJson({ key, modRevision: state.modRevision, now: state, previous: null }),
+    );
+    const last = items.at(-1);
+    return { revision, events, next: more && last !== undefined ? successor(last.key) : null };
+  });
+}

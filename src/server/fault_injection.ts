@@ -1,0 +1,76 @@
+/** What a node that takes orders to break its links has besides other nodes. No other node loads this file. */
+import { createHash, randomBytes, timingSafeEqual } from "node:crypto";
+import type { DemoOrders } from "../protocols/rest/cluster/demo_routes.ts";
+import type { FaultOrders } from "../protocols/rest/cluster/fault_routes.ts";
+import type { PeerLinks } from "../service/routing/peer_links.ts";
+import { faultLine } from "../faults/fault_text.ts";
+import { FaultyRequests } from "../faults/faulty_requests.ts";
+import { FaultyTransport } from "../faults/faulty_transport.ts";
+import { LinkFaults } from "../faults/link_faults.ts";
+import type { Logger } from "../lib/logger.ts";
+import { seededRandom } from "../lib/random.ts";
+import { DemoDesk } from "../local/demo_orders.ts";
+import { faultJson, readFaults, secretIn } from "../local/fault_files.ts";
+import { systemClock } from "../runtime/system_clock.ts";
+import type { Transport } from "../transport/mod.ts";
+
+export interface Breakable {
+  /** What the node sends through. */
+  readonly transport: Transport;
+  /** What its requests to other nodes go through. */
+  readonly links: PeerLinks;
+  readonly orders: FaultOrders;
+  /** Calls `listener` with what is broken, in a line, now if something is, and after each change. */
+  listen(listener: (links: string) => void): void;
+  /** What takes orders for the demo that the node belongs to; null where it belongs to none. */
+  readonly demo: DemoOrders | null;
+}
+
+export interface BreakableOptions {
+  readonly self: number;
+  /** What `--allow-faults` names. */
+  readonly directory: string;
+  readonly kind: "tcp" | "udp";
+  readonly logger: Logger;
+  /** What runs proa. */
+  readonly program: readonly string[];
+}
+
+/** Puts faulty links around `transport`, with the faults that hold now. */
+export function makeBreakable(
+  transport: Transport,
+  { self, directory, kind, logger, program }: BreakableOptions,
+): Breakable {
+  secretIn(directory); // made before the first order needs it
+  const faults = new LinkFaults();
+  const random = seededRandom(randomBytes(4).readUInt32BE());
+  const shared = { self, faults, random, timers: systemClock };
+  let listener: (links: string) => void = () => undefined;
+  const reload = (): void => {
+    const before = faultLine(faults.list);
+    faults.replace(readFaults(directory));
+    const broken = faultLine(faults.list);
+    if (broken === before) return;
+    listener(broken);
+    if (broken === "") logger.log("info", "links healed");
+    else logger.log("info", "links broken on purpose", { links: broken });
+  };
+  reload();
+  const isSecret = (text: string): boolean => timingSafeEqual(digest(text), digest(secretIn(directory)));
+  const desk = DemoDesk.of(directory, program);
+  return {
+    transport: new FaultyTransport(transport, { ...shared, isOrdered: kind === "tcp" }),
+    links: new FaultyRequests(shared),
+    orders: { reload, isSecret, list: () => faults.list.map(faultJson) },
+    listen: (other) => {
+      listener = other;
+      if (faults.list.length > 0) listener(faultLine(faults.list));
+    },
+    demo: desk === null ? null : { isSecret, state: () => desk.state(), run: (words) => desk.run(words) },
+  };
+}
+
+/** All digests have one length, so that a comparison tells nothing of the secret. */
+function digest(text: string): Buffer {
+  return createHash("sha256").update(text).digest();
+}

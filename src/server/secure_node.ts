@@ -1,0 +1,44 @@
+/** Puts the parts of a node's TLS together: one set of certificates for both of its ports, and for its requests to other nodes. */
+import type { ServiceTls } from "../service/access/tls.ts";
+import { tlsHeader } from "../service/access/tls.ts";
+import { exchange } from "../client/http/exchange.ts";
+import { plainHttp } from "../client/security.ts";
+import type { Logger } from "../lib/logger.ts";
+import { NodeTls, type NodeTlsSettings } from "../net/tls/node_tls.ts";
+import { PeerSecurity } from "../net/tls/peer_security.ts";
+import { PeerTls } from "../net/tls/peer_tls.ts";
+
+export interface SecureNode {
+  readonly tls: NodeTls;
+  /** For the replicate port. */
+  readonly peers: PeerTls;
+  /** For the service port. */
+  readonly service: ServiceTls;
+}
+
+/** How long a node may take to say whether it speaks TLS. Milliseconds. */
+const answerMs = 500;
+
+/** Throws TLS_FAILED for certificates that cannot be used. */
+export function secureNode(settings: NodeTlsSettings, logger: Logger): SecureNode {
+  const tls = new NodeTls(settings, logger);
+  const { credentials } = tls;
+  const acceptsPlain = settings.mode === "both";
+  return {
+    tls,
+    peers: new PeerTls({ credentials, paths: tls.settings, acceptsPlain, logger }),
+    service: {
+      listen: tls.listener({ answersPlain: true }),
+      security: new PeerSecurity(credentials, acceptsPlain ? speaksTls : null),
+      acceptsPlain,
+      needsCertificate: settings.clientCertificates === "required",
+      certificates: () => tls.certificates(),
+    },
+  };
+}
+
+async function speaksTls(endpoint: string): Promise<boolean | null> {
+  const limits = { beginWithinMs: answerMs, endWithinMs: answerMs };
+  const result = await exchange(endpoint, { method: "GET", path: "/livez" }, limits, plainHttp);
+  return result.kind === "failed" ? null : result.answer.headers.has(tlsHeader);
+}

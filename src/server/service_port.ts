@@ -1,0 +1,244 @@
+/** The service port of a node: HTTP and WebSocket, from its listening socket to its last answer. */
+import { plainHttp } from "../client/security.ts";
+import { ServerResponse } from "../net/http/response.ts";
+import type { ServerRequest, Upgrade } from "../net/http/types.ts";
+import { ProaError } from "../lib/errors.ts";
+import type { Logger } from "../lib/logger.ts";
+import type { Clock, NodeService } from "../node/mod.ts";
+import type { Machine } from "../runtime/machine.ts";
+import type { Runtime } from "../runtime/runtime.ts";
+import type { AuditLog } from "../auth/audit_log.ts";
+import { Access } from "../service/access/access.ts";
+import { auditLeaders, auditRefusal } from "../service/access/audit.ts";
+import { Admission } from "../service/access/origin_check.ts";
+import { type DemoOrders, demoRoute } from "../protocols/rest/cluster/demo_routes.ts";
+import { type FaultOrders, faultRoute } from "../protocols/rest/cluster/fault_routes.ts";
+import { NodeSurveys } from "../service/cluster/node_survey.ts";
+import { SnapshotStreams } from "../service/cluster/snapshot_streams.ts";
+import { EventStreams } from "../protocols/rest/events/event_streams.ts";
+import { Gateway } from "../service/routing/gateway.ts";
+import type { PeerLinks } from "../service/routing/peer_links.ts";
+import type { ServiceLimits } from "../service/limits.ts";
+import { RequestCounts } from "../service/metrics/request_counts.ts";
+import { type Page, wantsPage } from "../protocols/rest/page.ts";
+import { BodyReceiver } from "../protocols/rest/request/body.ts";
+import { timeoutOf } from "../protocols/rest/request/exchange.ts";
+import type { ServiceContext } from "../protocols/rest/request/exchange.ts";
+import { errorResponse } from "../protocols/rest/request/responses.ts";
+import type { StartFacts } from "../protocols/rest/request/start_facts.ts";
+import { parseTarget } from "../protocols/rest/request/target.ts";
+import { newConnectionLimit } from "../service/connection_limit.ts";
+import { answer, routeOf, routes } from "../protocols/rest/routes.ts";
+import { groupZero } from "../service/group.ts";
+import { agreeOnRanges } from "../service/keys/range_comparisons.ts";
+import { newRpcCounters, RpcService } from "../protocols/rpc/rpc.ts";
+import type { RpcCounters } from "../protocols/rpc/rpc.ts";
+import { answerInSpace, pathInSpaces, spaceTargetOf } from "../protocols/rest/spaces/in_space.ts";
+import { type NamedSpace, ServedSpaces } from "../service/spaces/served_spaces.ts";
+import { checkClient, type ServiceTls, tlsHeader } from "../service/access/tls.ts";
+import { Watches } from "../service/watch/watches.ts";
+import { defaultSpace } from "../wire/mod.ts";
+
+export interface ServiceOptions {
+  readonly node: NodeService;
+  readonly runtime: Pick<Runtime, "serve">;
+  readonly clock: Clock;
+  readonly logger: Logger;
+  readonly limits: ServiceLimits;
+  readonly hostname: string;
+  /** 0 lets the system choose. */
+  readonly port: number;
+  /** Names that requests of browsers may use besides those of the members. */
+  readonly allowedHosts?: readonly string[];
+  /** How many more files and connections this process can open; without it clients are not counted. */
+  readonly spareDescriptors?: number;
+  /** How many clients other ports of this node have. */
+  readonly clientsElsewhere?: () => number;
+  /** For a node whose links can be broken: what takes the orders, and what its requests to other nodes go through. */
+  readonly breakable?: { readonly orders: FaultOrders; readonly links: PeerLinks } | null;
+  /** What browsers get at `/`; null where that is nothing. */
+  readonly page?: Page | null;
+  /** For a node of a demo: what takes orders to kill and to start nodes. */
+  readonly demo?: DemoOrders | null;
+  /** Where it is said who changed what, and was refused; without it nowhere. */
+  readonly audit?: AuditLog | null;
+  /** What metrics say of the process and its disk; without it they leave that out. */
+  readonly machine?: Machine;
+  /** Null, and left out, for plain HTTP. */
+  readonly tls?: ServiceTls | null;
+  /** How the node was started, as it tells those who ask. */
+  readonly start?: StartFacts;
+}
+
+export interface Service {
+  readonly port: number;
+  /** How many clients are connected. */
+  connections(): number;
+  readonly counters: Readonly<RpcCounters>;
+  /** Takes no new requests of the store from now on. Resolves once those that are under way are answered. */
+  drain(): Promise<void>;
+  /** What its handlers work with, for other protocols on ports of their own. */
+  readonly context: ServiceContext;
+  /** What requests of this node to the service ports of others carry. */
+  headersForPeers(): Readonly<Record<string, string>>;
+  /** Answers every waiting request, then closes every connection. Stop the node afterwards. */
+  stop(): Promise<void>;
+}
+
+/** Listens. Rejects with a {@link ProaError} with PORT_BUSY when the port is taken. */
+export async function createService(options: ServiceOptions): Promise<Service> {
+  const { node, clock, limits, logger, breakable = null, tls = null } = options;
+  const links = breakable?.links ?? null;
+  const security = tls?.security ?? plainHttp;
+  const { audit = null } = options;
+  const access = new Access({ node, clock, audit });
+  const gateway = new Gateway({ node, clock, limits, links, security, access });
+  const newWatches = ({ name: space, id: group }: NamedSpace): Watches =>
+    new Watches({ node, clock, limits, access, space, group });
+  const watches = newWatches({ name: defaultSpace, id: groupZero });
+  const events = new EventStreams({ node, clock, limits });
+  const snapshots = new SnapshotStreams({ node, clock, limits });
+  const surveys = new NodeSurveys({ node, clock, access, security, gateway });
+  const bodies = new BodyReceiver(clock, limits);
+  const requests = new RequestCounts();
+  const { page = null, demo = null } = options;
+  const served = [
+    ...routes,
+    ...(breakable === null ? [] : [faultRoute(breakable.orders)]),
+    ...(demo === null ? [] : [demoRoute(demo)]),
+  ];
+  const { machine = null, start = null } = options;
+  const spaces: ServedSpaces<ServiceContext> = new ServedSpaces({
+    node,
+    access,
+    newContext: (space) =>
+      space.id === groupZero
+        ? context
+        : {
+            ...context,
+            space: space.name,
+            group: space.id,
+            watches: newWatches(space),
+            events: new EventStreams({ node, group: space.id, clock, limits }),
+          },
+  });
+  const context: ServiceContext = {
+    node,
+    space: defaultSpace,
+    group: groupZero,
+    spaces,
+    gateway,
+    access,
+    watches,
+    events,
+    snapshots,
+    surveys,
+    clock,
+    limits,
+    bodies,
+    links,
+    security,
+    requests,
+    machine,
+    start,
+    certificates: tls?.certificates ?? (() => []),
+    routes: served,
+  };
+  const admission = new Admission({
+    hostname: options.hostname,
+    allowedHosts: options.allowedHosts ?? [],
+    servers: () => node.servers,
+  });
+  const counters = newRpcCounters();
+  const server = options.runtime.serve({
+    hostname: options.hostname,
+    port: options.port,
+    listen: tls?.listen,
+    fetch: (request, upgrade) => serve({ context, admission, tls, page }, request, upgrade),
+    connectionLimit: newConnectionLimit({
+      node,
+      clock,
+      logger,
+      spareDescriptors: options.spareDescriptors ?? Infinity,
+      clientsElsewhere: options.clientsElsewhere,
+    }),
+    webSocket: new RpcService({
+      ...{ node, gateway, spaces, limits, logger, counters, requests, access },
+      agreeOnRanges: (request) => agreeOnRanges(context, request),
+    }),
+  });
+  await server.bound;
+  const stopTelling = audit === null ? () => undefined : auditLeaders(audit, node);
+  return {
+    port: server.port,
+    connections: () => server.connections,
+    counters,
+    headersForPeers: () => access.headersFor(),
+    drain: () => gateway.drain(),
+    context,
+    async stop() {
+      stopTelling();
+      gateway.stop();
+      watches.stop();
+      spaces.stop();
+      events.stop();
+      snapshots.stop();
+      await server.stop();
+    },
+  };
+}
+
+/** What a request is counted under: the path of its route, once that is known. */
+interface Asked {
+  route: string | null;
+}
+
+interface Door {
+  readonly context: ServiceContext;
+  readonly admission: Admission;
+  readonly tls: ServiceTls | null;
+  readonly page: Page | null;
+}
+
+/** What is no {@link ProaError} is a bug, and left to the runtime, which stops the process. */
+async function serve(door: Door, request: ServerRequest, upgrade: Upgrade): Promise<ServerResponse> {
+  const asked: Asked = { route: null };
+  const { status, headers, body } = await answerOrError(door, asked, request, upgrade);
+  door.context.requests.addHttp({ route: asked.route, method: request.method, code: status });
+  const said = { ...headers, ...door.admission.headersFor(request.headers) };
+  const isAskable = door.tls !== null && !request.client.isEncrypted;
+  return new ServerResponse(body, { status, headers: isAskable ? { ...said, [tlsHeader]: "yes" } : said });
+}
+
+/** Every check that comes before a route, in its order: nothing of a request is looked at before the checks above it passed. */
+async function answerOrError(
+  { context, admission, tls, page }: Door,
+  asked: Asked,
+  request: ServerRequest,
+  upgrade: Upgrade,
+): Promise<ServerResponse> {
+  try {
+    admission.check(request.headers);
+    const deadline = context.clock.now() + timeoutOf(request.headers, context.limits);
+    const target = parseTarget(request.url);
+    if (tls !== null) checkClient(request.client, target.path, tls);
+    if (page !== null && target.path === "/" && wantsPage(request)) {
+      asked.route = "/";
+      return await page({ request, servers: context.node.servers });
+    }
+    const inSpace = spaceTargetOf(target.path);
+    const route = routeOf(context.routes, target.path, inSpace);
+    asked.route = route === undefined ? null : inSpace === null ? route.path : pathInSpaces(route);
+    const caller = context.access.callerOf(request);
+    await context.access.identify(caller);
+    const exchange = { context, request, target, upgrade, deadline, caller };
+    if (inSpace === null || route === undefined) return await answer(exchange, route);
+    const asking = { ...exchange, target: { path: inSpace.path, query: target.query } };
+    return await answerInSpace(asking, { name: inSpace.name, route }, answer);
+  } catch (error) {
+    if (!(error instanceof ProaError)) throw error;
+    const { access } = context;
+    auditRefusal(access.audit, access.callerOf(request), `${request.method} ${asked.route ?? "other"}`, error);
+    return errorResponse(context, error);
+  }
+}

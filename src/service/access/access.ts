@@ -1,0 +1,339 @@
+/**
+ * Who may do what at this service port. A decision rests on the rules as this node has applied them; before a client is refused, the
+ * node makes sure that it knows the newest, so that nobody is refused what was just allowed. What was allowed by rules that are
+ * outdated by the time it takes effect is checked again: reads before they are answered, writes by the stamp of their entry.
+ */
+import type { AuditLog } from "../../auth/audit_log.ts";
+import { lackOfCommands, lackOfQueries, lackOfQuery, touchesLeases } from "../../auth/permits.ts";
+import { PasswordChecks } from "../../auth/password_checks.ts";
+import { Rights } from "../../auth/rights.ts";
+import type { Rules, User } from "../../auth/rules.ts";
+import { type Claims, readToken, type Seal, writeToken } from "../../auth/tokens.ts";
+import type { ServerRequest } from "../../net/http/types.ts";
+import { ByteReader } from "../../lib/byte_reader.ts";
+import { ByteWriter } from "../../lib/byte_writer.ts";
+import type { ProaError } from "../../lib/errors.ts";
+import type { Clock, NodeService } from "../../node/mod.ts";
+import {
+  CommandCursor,
+  decodeRules,
+  defaultSpace,
+  QueryCursor,
+  readLeaseAnswer,
+  writeAs,
+  writeWithin,
+  writeRange,
+} from "../../wire/mod.ts";
+import type { Query } from "../../wire/mod.ts";
+import { groupZero } from "../group.ts";
+import {
+  badAuthorization,
+  badToken,
+  barred,
+  busy,
+  expiredToken,
+  forbidden,
+  noUser,
+  unknownCertificate,
+  wrongPassword,
+} from "./access_errors.ts";
+import { Caller, type Identity } from "./caller.ts";
+import type { Need } from "./need.ts";
+
+/** How long a node waits for the newest rules before it refuses by those that it has. Milliseconds. */
+const freshWithinMs = 1000;
+/** How long what a node says of a client counts at another one; their clocks may differ by half of that. Milliseconds. */
+const proofMs = 10 * 60_000;
+
+/** A range without a key: its answer needs no right, and is as new as any. */
+const nothing = ((): Uint8Array => {
+  const writer = new ByteWriter();
+  writeRange(writer, { start: Uint8Array.of(0), end: Uint8Array.of(0), limit: 1, keysOnly: true });
+  return writer.take();
+})();
+
+export interface AccessOptions {
+  readonly node: NodeService;
+  readonly clock: Clock;
+  readonly audit?: AuditLog | null;
+}
+
+export class Access {
+  readonly audit: AuditLog | null;
+  private readonly node: NodeService;
+  private readonly clock: Clock;
+  private readonly passwords: PasswordChecks;
+  private readonly proofs = new WeakMap<
+    Caller,
+    { readonly token: string; readonly rules: Rules; readonly until: number }
+  >();
+  private readonly callers = new WeakMap<ServerRequest, Caller>();
+  private clusterId: string | null = null;
+
+  constructor({ node, clock, audit = null }: AccessOptions) {
+    this.audit = audit;
+    this.node = node;
+    this.clock = clock;
+    this.passwords = new PasswordChecks(() => clock.now());
+  }
+
+  get rules(): Rules {
+    return this.node.rules(groupZero);
+  }
+
+  /** What a client may do now; or why it has not proved who it is. */
+  rightsOf(caller: Caller, space = defaultSpace): Rights | ProaError {
+    const { rules } = this;
+    if (!rules.enabled) return Rights.all;
+    const { identity, decided } = caller;
+    if (identity.kind === "node") return Rights.all;
+    if (identity.kind === "nobody") return identity.problem ?? noUser();
+    if (identity.expiresAt <= Date.now()) return expiredToken();
+    if (decided?.rules === rules && decided.space === space) return decided.rights;
+    const user = rules.users.get(identity.name);
+    if (identity.since === null && user === undefined) return unknownCertificate(identity.name);
+    if (user === undefined || (identity.since !== null && identity.since !== user.since))
+      return identity.expiresAt === Infinity ? wrongPassword() : badToken();
+    const rights = rules.rightsOf(user, space);
+    caller.decided = { rules, space, rights };
+    return rights;
+  }
+
+  /** Why a client is not given what a route needs; null: it is. Right where the rules of this node are the newest. */
+  problemWithNeed(caller: Caller, need: Need): ProaError | null {
+    if (need === "nothing" || !this.rules.enabled) return null;
+    const rights = this.rightsOf(caller);
+    if (!(rights instanceof Rights)) return rights;
+    return need !== "root" || rights.isRoot ? null : forbidden(caller.user ?? "", { kind: "root" });
+  }
+
+  /** The same for valid commands or queries. */
+  problemWith(
+    caller: Caller,
+    kind: "write" | "read",
+    body: Uint8Array,
+    space: string = defaultSpace,
+  ): ProaError | null {
+    if (!this.rules.enabled) return null;
+    const rights = this.rightsOf(caller, space);
+    if (!(rights instanceof Rights)) return rights;
+    const lack = kind === "write" ? lackOfCommands(body, rights) : lackOfQueries(body, rights);
+    if (lack?.kind === "root" && isOwnPassword(caller, body)) return null;
+    return lack === null ? null : forbidden(caller.user ?? "", lack);
+  }
+
+  problemWithQuery(caller: Caller, query: Query, space: string = defaultSpace): ProaError | null {
+    if (!this.rules.enabled) return null;
+    const rights = this.rightsOf(caller, space);
+    if (!(rights instanceof Rights)) return rights;
+    const lack = lackOfQuery(query, rights);
+    return lack === null ? null : forbidden(caller.user ?? "", lack);
+  }
+
+  /** Why an answer may not leave, although its question was allowed: it names keys of a lease that the client may not read. */
+  problemWithAnswer(
+    caller: Caller,
+    {
+      queries,
+      answers,
+      space = defaultSpace,
+    }: { readonly queries: Uint8Array; readonly answers: Uint8Array; readonly space?: string },
+  ): ProaError | null {
+    if (!this.rules.enabled) return null;
+    const rights = this.rightsOf(caller, space);
+    if (!(rights instanceof Rights)) return rights;
+    if (rights.mayReadAll) return null;
+    const reader = new ByteReader(answers);
+    for (const query = new QueryCursor(queries); query.next();) {
+      if (query.isGet || !query.asksForTime || query.decode().kind !== "lease") {
+        reader.skip(reader.u32());
+        continue;
+      }
+      const { keys } = readLeaseAnswer(reader);
+      const key = keys.find((one) => !rights.mayReadKey(one));
+      if (key !== undefined) return forbidden(caller.user ?? "", { kind: "key", access: "read", key: key.slice() });
+    }
+    return null;
+  }
+
+  /** The commands as they are written to the log: those whose keys show only there say whose they are. */
+  asUser(caller: Caller, commands: Uint8Array, space = defaultSpace): Uint8Array {
+    const { user } = caller;
+    const { rules } = this;
+    if (!rules.enabled || user === null || !touchesLeases(commands)) return commands;
+    const known = rules.users.get(user);
+    const isElsewhere = space !== defaultSpace; // its store does not know the users
+    if (isElsewhere && known !== undefined && rules.rightsOf(known, space).isRoot) return commands;
+    const writer = new ByteWriter(commands.length + 128);
+    let start = 0;
+    for (const cursor = new CommandCursor(commands); cursor.next(); start = cursor.end) {
+      const command = commands.subarray(start, cursor.end);
+      if (!touchesLeases(command)) writer.bytes(command);
+      else if (isElsewhere) writeWithin(writer, known === undefined ? [] : rules.allowedTo(known, space), command);
+      else writeAs(writer, user, command);
+    }
+    return writer.take();
+  }
+
+  /** Learns the newest rules, and looks again at what the client has shown. Call it before a refusal. */
+  renew(caller: Caller): Promise<void> {
+    return (caller.renewal ??= this.renewNow(caller).finally(() => {
+      caller.renewal = null;
+    }));
+  }
+
+  private async renewNow(caller: Caller): Promise<void> {
+    await this.catchUp();
+    if (caller.checkedBy !== this.rules && !(this.rightsOf(caller) instanceof Rights)) await this.identify(caller);
+  }
+
+  /** Calls `done` once `problemWith` finds nothing with the client: at once as a rule; else with what it finds by the newest rules. */
+  decide(
+    caller: Caller,
+    problemWith: (caller: Caller) => ProaError | null,
+    done: (problem: ProaError | null) => void,
+  ): void {
+    if (problemWith(caller) === null) done(null);
+    else void this.renew(caller).then(() => done(problemWith(caller)));
+  }
+
+  /** The client that sent `request`; the same one each time. */
+  callerOf(request: ServerRequest): Caller {
+    let caller = this.callers.get(request);
+    if (caller === undefined) this.callers.set(request, (caller = Caller.of(request)));
+    return caller;
+  }
+
+  /** Looks at what a client shows, where the cluster has users. */
+  async identify(caller: Caller): Promise<void> {
+    const { rules } = this;
+    if (!rules.enabled) return;
+    const identity = await this.identityOf(caller);
+    caller.identity = identity;
+    caller.checkedBy = identity.kind === "nobody" && identity.passing === true ? null : rules;
+  }
+
+  /** The client for which another node at `from` forwards a request, as far as `proof` proves that. */
+  callerOfProof(proof: string, from: string): Caller {
+    const caller = new Caller(from, { authorization: `Bearer ${proof}`, commonName: null });
+    caller.identity = this.identityOfToken(proof);
+    return caller;
+  }
+
+  private async identityOf({ from, credentials }: Caller): Promise<Identity> {
+    const { authorization, commonName } = credentials;
+    if (authorization === null) {
+      if (commonName === null) return { kind: "nobody", problem: null };
+      return { kind: "user", name: commonName, since: null, expiresAt: Infinity };
+    }
+    const [, scheme = "", value = ""] = /^\s*(\S+)\s+(\S+)\s*$/.exec(authorization) ?? [];
+    switch (scheme.toLowerCase()) {
+      case "bearer":
+        return this.identityOfToken(value);
+      case "basic": {
+        const text = Buffer.from(value, "base64").toString("utf8");
+        const colon = text.indexOf(":");
+        if (colon === -1) return { kind: "nobody", problem: badAuthorization() };
+        return this.identityOfPassword(text.slice(0, colon), text.slice(colon + 1), from);
+      }
+      default:
+        return { kind: "nobody", problem: badAuthorization() };
+    }
+  }
+
+  private identityOfToken(token: string): Identity {
+    const claims = readToken(token, this.seal);
+    if (claims === null) return { kind: "nobody", problem: badToken() };
+    if (claims.expiresAt <= Date.now()) return { kind: "nobody", problem: expiredToken() };
+    return claims.kind === "node"
+      ? { kind: "node" }
+      : { ...claims, kind: "user", isForwarded: claims.kind === "forwarded" };
+  }
+
+  /** Where a name and a password are right: the user that they are of. */
+  async identityOfPassword(name: string, password: string, from: string): Promise<Identity> {
+    const user = this.rules.users.get(name);
+    const check = await this.passwords.check(name, password, user, from);
+    switch (check.kind) {
+      case "right":
+        return { kind: "user", name, since: user?.since ?? 0, expiresAt: Infinity };
+      case "wrong":
+        return { kind: "nobody", problem: wrongPassword() };
+      case "busy":
+        return { kind: "nobody", problem: busy(), passing: true };
+      case "barred":
+        return { kind: "nobody", problem: barred(from, check.waitMs), passing: true };
+    }
+  }
+
+  /** A token of `user` for so long. */
+  tokenOf({ name, since }: User, ttlMs: number): string {
+    return writeToken({ kind: "user", name, since, expiresAt: Date.now() + ttlMs }, this.seal);
+  }
+
+  /** What tells another node who asks; null where no cluster secret exists yet. */
+  proofOf(caller: Caller): string | null {
+    const { rules } = this;
+    if (!rules.enabled) return null;
+    const now = Date.now();
+    const known = this.proofs.get(caller);
+    if (known?.rules === rules && known.until > now) return known.token;
+    const claims = this.claimsOf(caller, now + proofMs);
+    if (claims === null) return null;
+    const token = writeToken(claims, this.seal);
+    this.proofs.set(caller, { token, rules, until: now + proofMs / 2 });
+    return token;
+  }
+
+  /** What a request to another node carries, so that it knows who asks: without `caller` this node. */
+  headersFor(caller: Caller = ownCaller): Readonly<Record<string, string>> {
+    const proof = this.proofOf(caller);
+    return proof === null ? {} : { authorization: `Bearer ${proof}` };
+  }
+
+  private claimsOf({ identity }: Caller, expiresAt: number): Claims | null {
+    if (identity.kind === "nobody") return null;
+    if (identity.kind === "node") return { kind: "node", name: String(this.node.id), since: 0, expiresAt };
+    const user = this.rules.users.get(identity.name);
+    if (user === undefined) return null;
+    return {
+      kind: "forwarded",
+      name: identity.name,
+      since: identity.since ?? user.since,
+      expiresAt: Math.min(expiresAt, identity.expiresAt),
+    };
+  }
+
+  private get seal(): Seal {
+    this.clusterId ??= this.node.status(groupZero).cluster_id;
+    return { secret: this.rules.secret, clusterId: this.clusterId };
+  }
+
+  /**
+   * Resolves once this node has applied every change of the rules, and of the directory of spaces, that was acknowledged before; or after a
+   * moment, where it cannot.
+   */
+  catchUp(): Promise<void> {
+    return new Promise((resolve) => {
+      const cancel = this.clock.at(this.clock.now() + freshWithinMs, resolve);
+      this.node.read(groupZero, { queries: nothing, count: 1, consistency: "linearizable" }, () => {
+        cancel();
+        resolve();
+      });
+    });
+  }
+}
+
+/** Whether all that is to be changed is the password of the client itself. */
+function isOwnPassword({ user }: Caller, commands: Uint8Array): boolean {
+  const cursor = new CommandCursor(commands);
+  if (!cursor.next() || cursor.kind !== "rules" || cursor.end !== commands.length) return false;
+  return decodeRules(cursor.body()).every((change) => change.kind === "setPassword" && change.name === user);
+}
+
+/** This node, where it asks others of its own accord. */
+export const ownCaller = ((): Caller => {
+  const caller = new Caller("", { authorization: null, commonName: null });
+  caller.identity = { kind: "node" };
+  return caller;
+})();

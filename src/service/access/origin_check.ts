@@ -1,0 +1,104 @@
+/**
+ * Which requests of browsers are served. A page from anywhere can make its visitor's browser send requests to this port,
+ * and read the answers where its own host name is made to lead here. Browsers tell both in headers, `Origin` and `Host`.
+ */
+import { ProaError } from "../../lib/errors.ts";
+import { type Host, isAddress, isLoopbackName, parseAllowedHost, parseHost } from "../../lib/hosts.ts";
+import type { Server } from "../../raft/mod.ts";
+import type { RequestHeaders } from "../../protocols/rest/request/exchange.ts";
+import type { ResponseHeaders } from "../../protocols/rest/request/responses.ts";
+
+export interface AdmissionOptions {
+  /** Where the service port listens. */
+  readonly hostname: string;
+  /** What the operator allows besides the members. */
+  readonly allowedHosts: readonly string[];
+  /** The members as they are at the moment. */
+  readonly servers: () => readonly Server[];
+}
+
+/** What every answer says to browsers: pages of others may neither load it as an image or a script, nor guess its type. */
+const guards = { vary: "origin", "x-content-type-options": "nosniff", "cross-origin-resource-policy": "same-origin" };
+
+export class Admission {
+  private readonly servers: () => readonly Server[];
+  private readonly allowed: readonly Host[];
+  private readonly isLoopback: boolean;
+  /** The last `Host` that always passes: clients that stay send the same again and again. */
+  private passingHost = "";
+
+  /** Throws USAGE for a host that is none. */
+  constructor({ hostname, allowedHosts, servers }: AdmissionOptions) {
+    this.servers = servers;
+    this.allowed = allowedHosts.map(parseAllowedHost);
+    this.isLoopback = isLoopbackName(hostname);
+  }
+
+  /** Throws FORBIDDEN for a request that a page of an unknown site may have made. */
+  check(headers: RequestHeaders): void {
+    const host = headers.get("host");
+    if (host !== null && host !== "" && !this.isHostKnown(host)) throw forbidden("host", host);
+    this.checkOrigin(headers.get("origin"));
+  }
+
+  /** The same for the one header that only browsers send. */
+  checkOrigin(origin: string | null): void {
+    if (origin !== null && !this.isOriginKnown(origin)) throw forbidden("origin", origin);
+  }
+
+  /** The headers that let the page of a known `Origin` read the answer, and keep all others from it. */
+  headersFor(headers: RequestHeaders): ResponseHeaders {
+    const origin = headers.get("origin");
+    if (origin === null || !this.isOriginKnown(origin)) return guards;
+    const known = { ...guards, "access-control-allow-origin": origin, "access-control-expose-headers": "*" };
+    if (!headers.has("access-control-request-method")) return known;
+    return {
+      ...known,
+      "access-control-allow-methods": "GET, HEAD, PUT, POST, PATCH, DELETE",
+      "access-control-allow-headers": headers.get("access-control-request-headers") ?? "*",
+      "access-control-max-age": "600",
+    };
+  }
+
+  /** On a network, balancers and containers send names of their own: there the setting alone decides. */
+  private isHostKnown(text: string): boolean {
+    if ((!this.isLoopback && this.allowed.length === 0) || text === this.passingHost) return true;
+    const host = parseHost(text);
+    if (host === null) return false;
+    const { name, port } = host;
+    if (isAddress(name) || isLoopbackName(name)) {
+      this.passingHost = text;
+      return true;
+    }
+    if (this.allowed.some((allowed) => allowed.name === name && (allowed.port ?? port) === port)) return true;
+    return this.servers().some(({ service, replicate }) =>
+      [service, replicate].some((at) => parseHost(at)?.name === name),
+    );
+  }
+
+  private isOriginKnown(origin: string): boolean {
+    const [, scheme, authority = ""] = /^(https?):\/\/(.*)$/.exec(origin) ?? [];
+    const host = parseHost(authority);
+    if (host === null) return false;
+    const port = host.port ?? (scheme === "https" ? 443 : 80);
+    const isSame = (other: Host): boolean => isSameHost(other.name, host.name) && (other.port ?? port) === port;
+    if (this.allowed.some(isSame)) return true;
+    return this.servers().some(({ service }) => {
+      const member = parseHost(service);
+      return member !== null && isSame(member);
+    });
+  }
+}
+
+/** All names of this machine lead to the same ports. */
+function isSameHost(a: string, b: string): boolean {
+  return a === b || (isLoopbackName(a) && isLoopbackName(b));
+}
+
+function forbidden(what: "host" | "origin", value: string): ProaError {
+  const shown = JSON.stringify(value.slice(0, 100));
+  const reason = { host: `this node has no name like ${shown}`, origin: `a page of ${shown} may not use this cluster` };
+  return new ProaError("FORBIDDEN", `Cannot serve the request: ${reason[what]}`, {
+    hint: "if it is yours, start the nodes with --allowed-hosts and its name; by an IP address every node can be asked",
+  });
+}

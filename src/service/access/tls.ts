@@ -1,0 +1,53 @@
+/** What TLS means to the service port: who is refused before anything of a request is looked at. */
+import type { Security } from "../../client/security.ts";
+import type { ClientConnection } from "../../net/http/client_connection.ts";
+import type { Listen } from "../../net/http/stream.ts";
+import { ProaError } from "../../lib/errors.ts";
+
+/** A certificate that this node uses now. */
+export interface ShownCertificate {
+  readonly kind: "node" | "authority";
+  readonly name: string;
+  readonly until: Date;
+}
+
+export interface ServiceTls {
+  readonly listen: Listen;
+  /** How this node speaks to the service ports of others. */
+  readonly security: Security;
+  /** Whether clients without TLS are served, too. */
+  readonly acceptsPlain: boolean;
+  readonly needsCertificate: boolean;
+  readonly certificates?: () => readonly ShownCertificate[];
+}
+
+/** Says to plain clients that this port speaks TLS as well: nodes ask for it while a cluster changes. */
+export const tlsHeader = "x-proa-tls";
+
+/** What service managers and balancers ask, which have no certificate; it tells nothing of the store. */
+const openPaths: ReadonlySet<string> = new Set(["/livez", "/readyz"]);
+
+/** Throws UNAUTHORIZED for a client that this node does not serve. */
+export function checkClient(client: ClientConnection, path: string, tls: ServiceTls): void {
+  if (!client.isEncrypted) {
+    if (tls.acceptsPlain) return;
+    throw unauthorized(
+      "this node speaks TLS only",
+      "name the authority of the cluster, as with --ca ca.crt, or write https://",
+    );
+  }
+  if (!tls.needsCertificate || client.certificate !== null || openPaths.has(path)) return;
+  if (client.certificateProblem !== null)
+    throw unauthorized(
+      client.certificateProblem,
+      "make another one with the authority of the cluster: proa cert client NAME",
+    );
+  throw unauthorized(
+    "the client has shown no certificate",
+    "make one with the authority of the cluster, proa cert client NAME, and name it with --cert",
+  );
+}
+
+function unauthorized(reason: string, hint: string): ProaError {
+  return new ProaError("UNAUTHORIZED", `Cannot serve this client: ${reason}`, { hint });
+}

@@ -1,0 +1,33 @@
+/** What every member of the cluster says of itself, for decisions that need all of them. */
+import { isRecord } from "../../lib/json.ts";
+import type { NodeId } from "../../raft/mod.ts";
+import { groupZero } from "../group.ts";
+import { statusOfPeer } from "../routing/forwarding.ts";
+import { type Exchange, remainingMs } from "../../protocols/rest/request/exchange.ts";
+import { statusJson } from "../../protocols/rest/cluster/status_json.ts";
+
+export interface MemberStatus {
+  readonly id: NodeId;
+  /** As `GET /api/status` has it; null where the node does not answer in time. */
+  readonly status: Readonly<Record<string, unknown>> | null;
+}
+
+/** How long a member may take, at most. Milliseconds. */
+const patienceMs = 1000;
+
+/** This node included. Each is asked at its service port, all at once. */
+export function statusOfMembers(exchange: Exchange): Promise<readonly MemberStatus[]> {
+  const { node } = exchange.context;
+  const own = node.status(groupZero);
+  const { voters, outgoing, learners } = own.members;
+  const ids = [...new Set([...voters, ...outgoing, ...learners])];
+  const timeoutMs = Math.min(patienceMs, remainingMs(exchange) / 2);
+  return Promise.all(
+    ids.map(async (id) => {
+      if (id === node.id) return { id, status: statusJson(own) };
+      const server = node.servers.find((other) => other.id === id);
+      const status = server === undefined ? null : await statusOfPeer(exchange, server, timeoutMs);
+      return { id, status: isRecord(status) && status["node_id"] === id ? status : null };
+    }),
+  );
+}

@@ -1,0 +1,144 @@
+/** What the other nodes say about themselves. However many clients look, each node is asked once at a time, and one that is silent delays no answer for long. */
+import { exchange, type HttpAnswer } from "../../client/http/exchange.ts";
+import type { Security } from "../../client/security.ts";
+import { pathInSpace } from "../../client/space_path.ts";
+import { isRecord, parseJson } from "../../lib/json.ts";
+import type { Clock, NodeService } from "../../node/mod.ts";
+import type { GroupId, Millis, NodeId, Server } from "../../raft/mod.ts";
+import { decodeError } from "../../wire/mod.ts";
+import type { Access } from "../access/access.ts";
+import type { Gateway } from "../routing/gateway.ts";
+import { guestStatus } from "../../protocols/rest/spaces/guest_status.ts";
+import type { NamedSpace } from "../spaces/served_spaces.ts";
+import { statusJson } from "../../protocols/rest/cluster/status_json.ts";
+
+/** How long a node may take to answer: it never waits for others. Milliseconds. */
+const answerMs = 1000;
+/** How long a look waits for nodes that answered before; for others it waits less. Milliseconds. */
+const patienceMs = 400;
+const silentPatienceMs = 50;
+
+/** A node as `GET /v1/nodes` shows it. */
+export interface NodeReply {
+  readonly id: NodeId;
+  readonly service: string;
+  /** What `GET /api/status` of that node says; null where it does not answer. */
+  readonly status: Readonly<Record<string, unknown>> | null;
+  /** Why there is no status. */
+  readonly reason: string | null;
+  /** How long ago it said so, or did not answer. */
+  readonly age_ms: Millis;
+}
+
+/** What is known of one other node. */
+interface Subject {
+  readonly service: string;
+  status: NodeReply["status"];
+  reason: string | null;
+  /** When it last answered, or did not; null before that. */
+  at: Millis | null;
+  /** The question that it has not answered yet. */
+  asking: Promise<void> | null;
+}
+
+interface SurveyPorts {
+  readonly node: NodeService;
+  /** Knows what others told of groups that this node does not host. */
+  readonly gateway: Gateway;
+  readonly clock: Clock;
+  /** Lets this node ask the others. */
+  readonly access: Access;
+  readonly security: Security;
+}
+
+/** So many spaces are remembered from one look to the next. */
+const spacesMax = 32;
+
+/** One for each space that is looked at, since nodes have a part in each that is its own. */
+export class NodeSurveys {
+  /** The one that was asked for last is the last. */
+  private readonly surveys = new Map<GroupId, NodeSurvey>();
+
+  constructor(private readonly ports: SurveyPorts) {}
+
+  of(space: NamedSpace): NodeSurvey {
+    const survey = this.surveys.get(space.id) ?? new NodeSurvey(this.ports, space);
+    this.surveys.delete(space.id);
+    this.surveys.set(space.id, survey);
+    const [oldest] = this.surveys.keys();
+    if (this.surveys.size > spacesMax && oldest !== undefined) this.surveys.delete(oldest);
+    return survey;
+  }
+}
+
+class NodeSurvey {
+  private readonly subjects = new Map<NodeId, Subject>();
+
+  constructor(
+    private readonly ports: SurveyPorts,
+    private readonly space: NamedSpace,
+  ) {}
+
+  /** All nodes of the cluster, in the order of their ids. */
+  async look(): Promise<readonly NodeReply[]> {
+    const { node } = this.ports;
+    await Promise.all(node.servers.filter(({ id }) => id !== node.id).map((server) => this.ask(server)));
+    return node.servers.map((server) => this.replyOf(server)).sort((a, b) => a.id - b.id);
+  }
+
+  private replyOf({ id, service }: Server): NodeReply {
+    const { node, clock, gateway } = this.ports;
+    const { id: group } = this.space;
+    if (id === node.id) {
+      const status = node.hosts(group) ? statusJson(node.status(group)) : guestStatus({ node, group }, gateway);
+      return { id, service, status, reason: null, age_ms: 0 };
+    }
+    const { status, reason, at } = this.subjectOf({ id, service });
+    if (at === null) return { id, service, status: null, reason: "no answer", age_ms: 0 };
+    return { id, service, status, reason, age_ms: Math.round(clock.now() - at) };
+  }
+
+  private subjectOf({ id, service }: Pick<Server, "id" | "service">): Subject {
+    const known = this.subjects.get(id);
+    if (known?.service === service) return known;
+    const subject: Subject = { service, status: null, reason: null, at: null, asking: null };
+    this.subjects.set(id, subject);
+    return subject;
+  }
+
+  /** Ends with the answer, or when there is none for too long. */
+  private ask(server: Server): Promise<void> {
+    const { clock } = this.ports;
+    const subject = this.subjectOf(server);
+    subject.asking ??= this.exchangeWith(server.id, subject).finally(() => {
+      subject.asking = null;
+    });
+    const isSilent = subject.at !== null && subject.status === null;
+    return new Promise((resolve) => {
+      const cancel = clock.at(clock.now() + (isSilent ? silentPatienceMs : patienceMs), resolve);
+      void subject.asking?.then(() => {
+        cancel();
+        resolve();
+      });
+    });
+  }
+
+  private async exchangeWith(id: NodeId, subject: Subject): Promise<void> {
+    const limits = { beginWithinMs: answerMs, endWithinMs: answerMs };
+    const path = pathInSpace("/api/status", this.space.name);
+    const request = { method: "GET", path, headers: this.ports.access.headersFor() } as const;
+    const result = await exchange(subject.service, request, limits, this.ports.security);
+    const status = result.kind === "answered" ? parseJson(result.answer.body) : null;
+    // Another program, or another node, may have taken the port.
+    const isIts = isRecord(status) && status["node_id"] === id;
+    subject.status = isIts ? status : null;
+    subject.reason = isIts ? null : result.kind === "failed" ? result.reason : reasonIn(result.answer);
+    subject.at = this.ports.clock.now();
+  }
+}
+
+/** Why an answer is no status of the node that was meant. */
+function reasonIn({ status, body }: HttpAnswer): string {
+  const refusal = status === 404 ? decodeError(body) : null;
+  return refusal?.code === "NO_SPACE" ? "it does not know the space yet" : "another program answers there";
+}

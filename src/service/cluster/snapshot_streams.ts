@@ -1,0 +1,152 @@
+/** Sends saved snapshots to clients: few at a time, encoded as fast as each client reads, and cancelled where it stops reading. */
+import { ProaError } from "../../lib/errors.ts";
+import type { Clock, NodeService, OpenImage } from "../../node/mod.ts";
+import { SavedSnapshotEncoder } from "../../storage/saved_snapshot.ts";
+import { groupZero, type ServedGroup, spaceOf } from "../group.ts";
+import type { ServiceLimits } from "../limits.ts";
+import { refusalError } from "../../protocols/rest/request/http_errors.ts";
+
+export interface SnapshotStreamsOptions {
+  readonly node: NodeService;
+  readonly clock: Clock;
+  readonly limits: ServiceLimits;
+}
+
+export class SnapshotStreams {
+  private readonly streams = new Set<SnapshotStream>();
+  private stopped = false;
+
+  constructor(private readonly options: SnapshotStreamsOptions) {}
+
+  /** A snapshot of what the node has applied now, or as soon as no entry is applied in part. Rejects with OVERLOADED, STOPPING or NO_LEADER. */
+  async open(group = groupZero): Promise<SnapshotStream> {
+    const { node, limits, clock } = this.options;
+    while (!this.stopped && node.view(group).isApplying) await nextTurn(clock);
+    if (this.stopped) throw refusalError("read", { reason: "stopping", leader: null }, node);
+    if (this.streams.size >= limits.snapshotsMax) {
+      throw new ProaError("OVERLOADED", `Cannot save a snapshot: this node is already sending ${limits.snapshotsMax}`, {
+        hint: "ask another node, or wait until they are done",
+      });
+    }
+    const image = node.openImage(group);
+    if (image === null) {
+      throw new ProaError(
+        "NO_LEADER",
+        "Cannot save a snapshot: this node knows nothing of its cluster yet, or still reads its log",
+        {
+          hint: "ask another node, or wait: proa wait ready",
+        },
+      );
+    }
+    const stream = new SnapshotStream({ node, group, image }, this.options, () => this.streams.delete(stream));
+    this.streams.add(stream);
+    return stream;
+  }
+
+  /** Cancels all that are being sent. */
+  stop(): void {
+    this.stopped = true;
+    for (const stream of [...this.streams]) stream.close();
+  }
+}
+
+/** One snapshot. Its opener has to close it, or to read its stream to the end. */
+export class SnapshotStream {
+  /** What a client may call the file. */
+  readonly fileName: string;
+  private readonly image: OpenImage;
+  private readonly encoder: SavedSnapshotEncoder;
+  /** Encoded, and not read yet. */
+  private encoded: Uint8Array<ArrayBuffer>[] = [];
+  private ended = false;
+  private closed = false;
+  private cancelTimeout: () => void = () => undefined;
+  private breakOff: () => void = () => undefined;
+
+  constructor(
+    { node, group, image }: ServedGroup & { readonly image: OpenImage },
+    private readonly options: SnapshotStreamsOptions,
+    private readonly onClose: () => void,
+  ) {
+    const { cluster, cluster_id: clusterId, node_id: nodeId, version } = node.status(group);
+    const { meta, revision, keys } = image;
+    this.image = image;
+    const name = group === groupZero ? cluster : `${cluster}-${spaceOf({ node, group })}`;
+    this.fileName = `${name}-${revision}.snapshot`;
+    const savedAt = new Date().toISOString();
+    this.encoder = new SavedSnapshotEncoder(
+      { clusterId, cluster, nodeId, revision, keys, savedAt, version },
+      meta,
+      (bytes) => this.encoded.push(new Uint8Array(bytes)), // a copy: the encoder goes on in the same buffer
+    );
+  }
+
+  /** Encodes as the reader pulls: one slice per turn of the event loop, so that a fast reader does not block everything else. */
+  stream(): ReadableStream<Uint8Array<ArrayBuffer>> {
+    return new ReadableStream(
+      {
+        start: (controller) => {
+          this.breakOff = () => {
+            controller.error(new ProaError("STOPPING", "Cannot go on with the snapshot: it was broken off"));
+          };
+          this.waitForReader();
+        },
+        pull: async (controller) => {
+          this.cancelTimeout();
+          await nextTurn(this.options.clock);
+          if (this.closed) return;
+          this.encodeSlice();
+          for (const bytes of this.encoded) controller.enqueue(bytes);
+          this.encoded = [];
+          if (this.ended) {
+            this.finish();
+            controller.close();
+          } else this.waitForReader();
+        },
+        cancel: () => {
+          this.finish();
+        },
+      },
+      { highWaterMark: 0 },
+    );
+  }
+
+  /** Cancels it; its stream fails, so that no client takes it for complete. */
+  close(): void {
+    if (this.closed) return;
+    this.finish();
+    this.breakOff();
+  }
+
+  private finish(): void {
+    if (this.closed) return;
+    this.closed = true;
+    this.cancelTimeout();
+    this.image.image.close();
+    this.onClose();
+  }
+
+  /** Encodes until there are bytes to read, or the end is reached. */
+  private encodeSlice(): void {
+    while (this.encoded.length === 0 && !this.ended) {
+      const slice = this.image.image.next(this.options.limits.snapshotSliceBytes);
+      if (slice === null) {
+        this.encoder.finish();
+        this.ended = true;
+      } else this.encoder.append(slice);
+    }
+  }
+
+  private waitForReader(): void {
+    const { clock, limits } = this.options;
+    this.cancelTimeout = clock.at(clock.now() + limits.snapshotPauseMsMax, () => {
+      this.close();
+    });
+  }
+}
+
+function nextTurn(clock: Clock): Promise<void> {
+  return new Promise((resolve) => {
+    clock.defer(resolve);
+  });
+}

@@ -1,0 +1,232 @@
+/** The metrics of one replicated space: its leader, its log, its requests, its peers and what it keeps. Each has the label `space`. */
+import { snakeCase } from "../../protocols/rest/cluster/status_json.ts";
+import type { Metric, Readings } from "./metric.ts";
+import type { Sample } from "./sample.ts";
+import { toleratedFailures } from "./tolerated_failures.ts";
+
+const leadership: readonly Metric[] = [
+  {
+    name: "proa_has_leader",
+    type: "gauge",
+    help: "Whether the node knows a leader: 1 or 0",
+    read: ({ status }) => Number(status.leader !== null),
+    readOther: ({ status }) => Number(status.leader !== null),
+  },
+  {
+    name: "proa_is_leader",
+    type: "gauge",
+    help: "Whether the node leads: 1 or 0",
+    read: ({ status }) => Number(status.role === "leader"),
+    readOther: ({ status }) => Number(status.role === "leader"),
+  },
+  {
+    name: "proa_leader_changes_total",
+    type: "counter",
+    help: "Leaders that the node has learned of, the first one included",
+    read: ({ node }) => node.counted.leaderChanges,
+    readOther: ({ node }) => node.counted.leaderChanges,
+  },
+  {
+    name: "proa_term",
+    type: "gauge",
+    help: "The term of the node",
+    read: ({ status }) => status.term,
+  },
+  {
+    name: "proa_voters",
+    type: "gauge",
+    help: "Members that vote, as the node knows them",
+    read: ({ status }) => status.members.voters.length,
+  },
+  {
+    name: "proa_failures_tolerated",
+    type: "gauge",
+    help: "On the leader: voters that may fail before a majority is lost, those that do not answer now not counted",
+    read: ({ status }) => toleratedFailures(status),
+    readOther: ({ status }) => toleratedFailures(status),
+  },
+];
+
+const log: readonly Metric[] = [
+  {
+    name: "proa_commit_index",
+    type: "gauge",
+    help: "The last log entry that the node knows to be committed",
+    read: ({ status }) => status.commit_index,
+  },
+  {
+    name: "proa_applied_index",
+    type: "gauge",
+    help: "The last log entry that the node has applied",
+    read: ({ status }) => status.applied_index,
+    readOther: ({ status }) => status.applied_index,
+  },
+  {
+    name: "proa_snapshot_index",
+    type: "gauge",
+    help: "The last log entry that the newest snapshot covers",
+    read: ({ status }) => status.snapshot_index,
+  },
+  {
+    name: "proa_commit_duration_seconds",
+    type: "histogram",
+    unit: "seconds",
+    help: "On the leader: from the proposal of a log entry until a majority has it on disk",
+    read: ({ node }) => node.counted.commits,
+  },
+  {
+    name: "proa_apply_duration_seconds",
+    type: "histogram",
+    unit: "seconds",
+    help: "Time that one turn of the event loop spent on applying committed entries",
+    read: ({ node }) => node.counted.applies,
+  },
+];
+
+const writes: readonly Metric[] = [
+  {
+    name: "proa_proposals_pending",
+    type: "gauge",
+    help: "On the leader: commands of clients that wait to be committed and applied",
+    read: ({ node }) => node.load.pendingWrites,
+    readOther: ({ node }) => node.load.pendingWrites,
+  },
+  {
+    name: "proa_proposals_failed_total",
+    type: "counter",
+    help: "Write requests that the node took or refused as the leader and did not confirm",
+    labels: ["reason"],
+    read: ({ node }) =>
+      Object.entries(node.counted.failedWrites).map(([reason, value]) => ({
+        labels: { reason: snakeCase(reason) },
+        value,
+      })),
+  },
+];
+
+const requests: readonly Metric[] = [
+  {
+    name: "proa_http_requests_total",
+    type: "counter",
+    help: "HTTP requests that were answered, by the path of their route, their method and the status of the answer",
+    labels: ["route", "method", "code"],
+    read: ({ requests }) => requests.httpSamples,
+  },
+  {
+    name: "proa_rpc_requests_total",
+    type: "counter",
+    help: "Requests over /rpc that were answered, each with a batch of commands or queries, by how they ended",
+    labels: ["kind", "outcome"],
+    read: ({ requests }) => requests.rpcSamples,
+  },
+];
+
+const peers: readonly Metric[] = [
+  {
+    name: "proa_peer_active",
+    type: "gauge",
+    help: "On the leader: whether the peer answered within the last election timeout: 1 or 0",
+    labels: ["peer"],
+    read: ofFollowers(({ active }) => Number(active)),
+  },
+  {
+    name: "proa_peer_lag_entries",
+    type: "gauge",
+    help: "On the leader: log entries that the peer is not known to have on disk",
+    labels: ["peer"],
+    read: ofFollowers(({ lag }) => lag),
+  },
+  {
+    name: "proa_peer_round_trip_seconds",
+    type: "gauge",
+    unit: "seconds",
+    help: "On the leader: the latest round trip of a heartbeat",
+    labels: ["peer"],
+    read: ofFollowers(({ rtt_ms }) => (rtt_ms === null ? null : rtt_ms / 1000)),
+  },
+  {
+    name: "proa_peer_appends_in_flight",
+    type: "gauge",
+    help: "On the leader: appends that were sent to the peer and not acknowledged",
+    labels: ["peer"],
+    read: ({ node }) =>
+      node.peers.flatMap(({ id, appendsInFlight: value }) => (value === null ? [] : [{ labels: { peer: id }, value }])),
+  },
+];
+
+const store: readonly Metric[] = [
+  {
+    name: "proa_revision",
+    type: "gauge",
+    help: "The revision of the store",
+    read: ({ status }) => status.revision,
+    readOther: ({ status }) => status.revision,
+  },
+  {
+    name: "proa_keys",
+    type: "gauge",
+    help: "Keys that exist",
+    read: ({ status }) => status.key_count,
+    readOther: ({ status }) => status.key_count,
+  },
+  {
+    name: "proa_data_bytes",
+    type: "gauge",
+    unit: "bytes",
+    help: "What the keys that exist take, with their values: what a quota is about",
+    read: ({ node }) => node.memory.data,
+    readOther: ({ node }) => node.memory.data,
+  },
+  {
+    name: "proa_quota_bytes",
+    type: "gauge",
+    unit: "bytes",
+    help: "What the keys and values of the space may take before it refuses puts; missing where it has no quota",
+    read: () => null,
+    readOther: ({ quota }) => (quota === 0 ? null : quota),
+  },
+  {
+    name: "proa_leases",
+    type: "gauge",
+    help: "Leases that exist",
+    read: ({ node }) => node.load.leases,
+    readOther: ({ node }) => node.load.leases,
+  },
+  {
+    name: "proa_watchers",
+    type: "gauge",
+    help: "Clients that wait for changes at the node",
+    read: ({ watchers }) => watchers,
+  },
+  {
+    name: "proa_values_memory_bytes",
+    type: "gauge",
+    unit: "bytes",
+    help: "Memory that holds the values of all versions that can be read",
+    read: ({ node }) => node.memory.values,
+  },
+  {
+    name: "proa_history_memory_bytes",
+    type: "gauge",
+    unit: "bytes",
+    help: "Memory that a compaction of the whole history would free, values included",
+    read: ({ node }) => node.memory.history,
+  },
+  {
+    name: "proa_log_memory_bytes",
+    type: "gauge",
+    unit: "bytes",
+    help: "Memory that holds the newest entries of the log",
+    read: ({ node }) => node.memory.log,
+  },
+];
+
+export const spaceMetrics: readonly Metric[] = [...leadership, ...log, ...writes, ...requests, ...peers, ...store];
+
+function ofFollowers(valueOf: (peer: Readings["status"]["peers"][number]) => number | null): Metric["read"] {
+  return ({ status }): readonly Sample[] =>
+    status.peers.flatMap((peer) => {
+      const value = valueOf(peer);
+      return value === null ? [] : [{ labels: { peer: peer.id }, value }];
+    });
+}

@@ -1,0 +1,40 @@
+/** Every metric of a node. docs/operating/monitoring.md has the same table, and what deploy/ names is in it: test/deploy checks both. */
+import type { Metric, Readings } from "./metric.ts";
+import { nodeMetrics } from "./node_metrics.ts";
+import type { Sample } from "./sample.ts";
+import { spaceMetrics } from "./space_metrics.ts";
+
+/** The space of which there are all figures. */
+const space = "default";
+
+export const metrics: readonly Metric[] = [...spaceMetrics.map(inSpace), ...nodeMetrics];
+
+/** The values of one metric; none where this node has none. */
+export function samplesOf({ read }: Metric, readings: Readings): readonly Sample[] {
+  const found = read(readings);
+  if (found === null) return [];
+  return isList(found) ? found : [{ labels: {}, value: found }];
+}
+
+function inSpace(metric: Metric): Metric {
+  return {
+    ...metric,
+    labels: ["space", ...(metric.labels ?? [])],
+    read: (readings) => [
+      ...samplesOf(metric, readings).map(({ labels, value }) => ({ labels: { space, ...labels }, value })),
+      ...othersOf(metric, readings),
+    ],
+  };
+}
+
+function othersOf({ readOther }: Metric, { others = [] }: Readings): readonly Sample[] {
+  if (readOther === undefined) return [];
+  return others.flatMap((readings) => {
+    const value = readOther(readings);
+    return value === null ? [] : [{ labels: { space: readings.space }, value }];
+  });
+}
+
+function isList(found: Exclude<ReturnType<Metric["read"]>, null>): found is readonly Sample[] {
+  return Array.isArray(found);
+}

@@ -1,0 +1,147 @@
+/** How the directory of spaces is changed and read: on any node, for a client that may do it. */
+import { ByteWriter } from "../../lib/byte_writer.ts";
+import { invalidRequest, ProaError } from "../../lib/errors.ts";
+import type { GroupId, NodeId } from "../../raft/mod.ts";
+import {
+  type CommandResult,
+  defaultSpace,
+  levelOf,
+  readResult,
+  readSpaceId,
+  readSpaceProblem,
+  type Space,
+  type SpaceChange,
+  writeSpaceChange,
+} from "../../wire/mod.ts";
+import { isSpaceName, spaceNameProblem } from "../../lib/space_name.ts";
+import { ownCaller } from "../access/access.ts";
+import { agreeOnLevel } from "../../protocols/rest/cluster/level_routes.ts";
+import { groupZero } from "../group.ts";
+import { type Exchange, newestRevision, submit, told } from "../../protocols/rest/request/exchange.ts";
+
+/** What a client says of a space that is made or changed. */
+export interface SpaceWishes {
+  /** Null: those of `default`, whichever they come to be. */
+  readonly voters?: readonly NodeId[] | null | undefined;
+  readonly quotaBytes?: number | undefined;
+}
+
+/** Resolves once this node knows the new space; its members found it then. */
+export async function createSpace(exchange: Exchange, name: string, wishes: SpaceWishes): Promise<GroupId> {
+  const refuse = (why: string, hint?: string): ProaError =>
+    invalidRequest(`create the space ${JSON.stringify(name.slice(0, 64))}`, why, hint);
+  if (!isSpaceName(name)) throw refuse(spaceNameProblem(name));
+  await agreeOnLevel(exchange, levelOf.spaces);
+  const all = await votersOfDefault(exchange);
+  const voters = checkedVoters(exchange, wishes.voters ?? null, refuse);
+  const result = await change(exchange, name, {
+    kind: "create",
+    name,
+    founders: voters ?? all,
+    voters,
+    quotaBytes: wishes.quotaBytes ?? 0,
+  });
+  return readSpaceId(result.body ?? new Uint8Array(4));
+}
+
+export async function changeSpace(exchange: Exchange, name: string, wishes: SpaceWishes): Promise<void> {
+  const { id } = await newestSpace(exchange, name, "change");
+  const refuse = (why: string, hint?: string): ProaError => invalidRequest(`change the space ${name}`, why, hint);
+  await newestRevision({ ...exchange, caller: ownCaller }); // with the newest members
+  const { quotaBytes } = wishes;
+  const voters = wishes.voters === undefined ? undefined : checkedVoters(exchange, wishes.voters, refuse);
+  await change(exchange, name, {
+    kind: "change",
+    id,
+    ...(voters !== undefined && { voters }),
+    ...(quotaBytes !== undefined && { quotaBytes }),
+  });
+}
+
+/** Removes the space with all that is in it. */
+export async function removeSpace(exchange: Exchange, name: string): Promise<void> {
+  const { id } = await newestSpace(exchange, name, "remove");
+  await change(exchange, name, { kind: "remove", id });
+}
+
+/** As new as every change that was acknowledged before. Throws NOT_FOUND, and INVALID_REQUEST for `default`. */
+async function newestSpace(exchange: Exchange, name: string, action: string): Promise<Space> {
+  if (name === defaultSpace) {
+    throw invalidRequest(
+      `${action} the space ${defaultSpace}`,
+      "it has the directory of the others, and the members of the cluster",
+      "proa cluster members, proa cluster set",
+    );
+  }
+  await newestRevision({ ...exchange, caller: ownCaller });
+  const space = exchange.context.node.spaces.named(name);
+  if (space === null) throw noSuchSpace(name, action);
+  return space;
+}
+
+export function noSuchSpace(name: string, action: string): ProaError {
+  return new ProaError("NOT_FOUND", `Cannot ${action} the space ${JSON.stringify(name.slice(0, 64))}: there is none`, {
+    hint: "proa space ls",
+  });
+}
+
+/** The voters of the cluster, as new as every change that was acknowledged before: they found a space that names none. */
+async function votersOfDefault(exchange: Exchange): Promise<readonly NodeId[]> {
+  await newestRevision({ ...exchange, caller: ownCaller });
+  return exchange.context.node.status(groupZero).members.voters;
+}
+
+/** In ascending order. A node has a space only as a member of the cluster. */
+function checkedVoters(
+  { context }: Exchange,
+  voters: readonly NodeId[] | null,
+  refuse: (why: string, hint?: string) => ProaError,
+): readonly NodeId[] | null {
+  if (voters === null) return null;
+  const { members } = context.node.status(groupZero);
+  const known = [...members.voters, ...members.learners];
+  const strangers = voters.filter((id) => !known.includes(id));
+  if (voters.length === 0) throw refuse("no voter is named", "leave voters out for those of the cluster");
+  if (strangers.length > 0)
+    throw refuse(`node ${strangers.join(", ")} is no member of the cluster`, "proa cluster members");
+  return [...new Set(voters)].sort((a, b) => a - b);
+}
+
+/** Resolves once this node has applied it, too. */
+async function change(exchange: Exchange, name: string, what: SpaceChange): Promise<CommandResult> {
+  const { kind } = what;
+  const { voters, quotaBytes } = kind === "remove" ? {} : what;
+  const facts = {
+    event: "spaces",
+    change: kind,
+    space: name,
+    ...(voters !== undefined && { voters }),
+    ...(quotaBytes !== undefined && { quota_bytes: quotaBytes }),
+  };
+  const writer = new ByteWriter();
+  writeSpaceChange(writer, what);
+  const batch = { kind: "write", consistency: "linearizable", count: 1, body: writer.take() } as const;
+  const result = await told(exchange, facts, () =>
+    submit(exchange, batch, (answer) => {
+      const result = readResult(answer);
+      if (result.status === "spaceRefused") throw problemError(result, name, kind);
+      return { ...result, body: result.body?.slice() };
+    }),
+  );
+  await newestRevision({ ...exchange, caller: ownCaller });
+  return result;
+}
+
+function problemError({ body }: CommandResult, name: string, action: SpaceChange["kind"]): ProaError {
+  const problem = readSpaceProblem(body ?? new Uint8Array(0));
+  switch (problem.reason) {
+    case "exists":
+      return new ProaError("ALREADY_EXISTS", `Cannot create the space ${name}: there is one`, {
+        hint: `proa space show ${name}`,
+      });
+    case "noSpace":
+      return noSuchSpace(name, action);
+    case "tooMany":
+      return invalidRequest(`create the space ${name}`, `there are ${problem.name}, the limit`, "proa space rm NAME");
+  }
+}
