@@ -1,10 +1,6 @@
-/**
- * Puts the dashboard (`src/ui/page`) into one HTML document, and that into `src/ui/bundle.ts`, which nodes serve. The file is kept
- * in git, so that a node that runs from its sources has it without a build. `npm start`, `npm test` and
- * `npm run build` make it anew where it is out of date.
- */
+/** Bundles the dashboard (`src/ui/page`) into one HTML document in the generated module `src/ui/bundle.ts`. */
 import { createHash } from "node:crypto";
-import { readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { existsSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 
@@ -34,7 +30,7 @@ function versionOf(name: string): unknown {
 
 /** Whether nodes serve the page as its sources are. */
 export function pageIsCurrent(): boolean {
-  return readFileSync(bundleFile, "utf8").includes(JSON.stringify(pageInputs()));
+  return existsSync(bundleFile) && readFileSync(bundleFile, "utf8").includes(JSON.stringify(pageInputs()));
 }
 
 async function buildPage(): Promise<void> {

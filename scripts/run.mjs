@@ -28,6 +28,7 @@ const startedBy = ancestors();
 switch (verb) {
   case "install":
     install();
+    buildPage();
     break;
   case "start":
     install();
@@ -52,8 +53,12 @@ switch (verb) {
 
 /** What nodes serve to browsers, and then the executable, each only where it is out of date. */
 function build() {
-  run(bun, ["scripts/build_page.ts"]);
+  buildPage();
   run(bun, ["scripts/build.ts"]);
+}
+
+function buildPage() {
+  run(bun, ["scripts/build_page.ts"]);
 }
 
 /** Installs unless everything is there already, so that a second start costs nothing and works without a network. */
