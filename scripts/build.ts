@@ -4,7 +4,7 @@
  * Safe to call from many processes at once: one builds, the others wait and use what it built.
  */
 import { Database } from "bun:sqlite";
-import { spawnSync } from "node:child_process";
+import { execFileSync, spawnSync } from "node:child_process";
 import { createHash } from "node:crypto";
 import {
   chmodSync,
@@ -18,7 +18,6 @@ import {
 } from "node:fs";
 import { dirname, join, relative } from "node:path";
 import { fileURLToPath } from "node:url";
-import { adaptStart } from "./executable_start.ts";
 
 const root = dirname(dirname(fileURLToPath(import.meta.url)));
 const dist = join(root, "dist");
@@ -48,6 +47,8 @@ interface Product {
 }
 
 function buildOnce({ outfile, stampFile, make }: Product): string {
+  if (!existsSync(join(root, "src/ui/bundle.ts")))
+    execFileSync(process.execPath, ["scripts/build_page.ts"], { cwd: root });
   const wanted = fingerprint();
   const isFresh = (): boolean =>
     existsSync(outfile) && existsSync(stampFile) && readFileSync(stampFile, "utf8") === wanted;
@@ -68,12 +69,7 @@ function buildOnce({ outfile, stampFile, make }: Product): string {
  */
 export function compile(options: { readonly target: string | null; readonly outfile: string }): void {
   // The source map beside it is not moved: the executable carries it.
-  runBuilder(options.outfile, (built) => compilerArguments(options.target, built), adaptFile);
-}
-
-function adaptFile(path: string): void {
-  const executable = readFileSync(path);
-  if (adaptStart(executable)) writeFileSync(path, executable);
+  runBuilder(options.outfile, (built) => compilerArguments(options.target, built));
 }
 
 /** Puts all sources into one file that Deno runs, and that says so to a shell. */
@@ -93,11 +89,10 @@ function bundle(outfile: string): void {
   chmodSync(outfile, 0o755);
 }
 
-/** Runs the compiler of Bun, and moves what it made to `outfile`, once `finish` is done with it. */
+/** Runs the compiler of Bun, and moves what it made to `outfile`. */
 function runBuilder(
   outfile: string,
   argumentsFor: (built: string) => readonly string[],
-  finish: (built: string) => void = () => undefined,
 ): void {
   const temporary = join(dirname(outfile), `.build-${process.pid}`);
   const built = join(temporary, `proa${/\.(?:exe|mjs)$/.exec(outfile)?.[0] ?? ""}`);
@@ -108,7 +103,6 @@ function runBuilder(
       encoding: "utf8",
     });
     if (status !== 0) throw new Error(`Cannot build ${outfile}: ${stdout}${stderr}`);
-    finish(built);
     renameSync(built, outfile);
   } finally {
     rmSync(temporary, { recursive: true, force: true });
@@ -125,8 +119,10 @@ function compilerArguments(target: string | null, outfile: string): string[] {
     "--format=esm", // bytecode with a top-level await needs it
     "--splitting", // else every command loads, at its start, the built-in modules of all the others
     "--sourcemap=linked",
-    "--no-compile-autoload-dotenv", // else the executable obeys files that lie where it is started
+    "--no-compile-autoload-dotenv", // else the executable reads settings from the working directory
     "--no-compile-autoload-bunfig",
+    "--compile-exec-argv=--disallow-code-generation-from-strings=strict", // blocks preloads and the inspector
+    "--compile-jit-policy=10", // short commands exit before JIT compilation pays off; cli/bun.ts resets it
     versionDefinition(),
     ...(target === null ? [] : [`--target=${target}`]),
     `--outfile=${outfile}`,
@@ -137,7 +133,7 @@ function versionDefinition(): string {
   return `--define=PROA_VERSION=${JSON.stringify(buildVersion())}`;
 }
 
-/** The version with the revision that it was built from, such as `0.1.0+3f2a9c1b7d5e.dirty`; without one outside of git. */
+/** The version with the revision that it was built from, such as `1.2.3+3f2a9c1b7d5e.dirty`; without one outside of git. */
 function buildVersion(): string {
   if (!existsSync(join(root, ".git"))) return packageVersion;
   const git = ["--no-optional-locks", "describe", "--always", "--dirty=.dirty", "--abbrev=12", "--exclude=*"];
@@ -148,8 +144,7 @@ function buildVersion(): string {
 /** A hash of all that decides what the compiler makes: names and contents, never dates, which a checkout does not keep. */
 function fingerprint(): string {
   const hash = createHash("sha256");
-  const files = ["package.json", "package-lock.json", "tsconfig.json"];
-  for (const name of ["build.ts", "executable_start.ts"]) files.push(join("scripts", name));
+  const files = ["package.json", "package-lock.json", "tsconfig.json", "scripts/build.ts"];
   for (const folder of ["src", "cli"]) {
     for (const name of readdirSync(join(root, folder), { recursive: true, encoding: "utf8" })) {
       if (name.endsWith(".ts")) files.push(join(folder, name));

@@ -16,6 +16,7 @@ export const bunRuntime: Runtime = {
   version: Bun.version,
   self: [process.execPath, ...self],
   prepareToServe: (memory = "normal") => {
+    Bun.unsafe.setJITPolicy(1);
     useSettingsOfNodes([...(self.length === 0 ? [] : process.execArgv), ...self, ...process.argv.slice(2)], memory);
   },
   nodeEnvironment: settingsOfNodes,

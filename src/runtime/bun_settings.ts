@@ -10,8 +10,6 @@ const normal: Readonly<Record<string, string>> = {
   MIMALLOC_PURGE_DELAY: "10000",
   /** And looks for what is free among what is not no more often than that: every time it finds what is about to be asked for. */
   MIMALLOC_PURGE_HOLES_MIN_INTERVAL: "10000",
-  /** Large pages, which short commands use, would round up what is set aside for each size of buffer: 30 MB in all. */
-  MIMALLOC_ALLOW_THP: "0",
   /** The collector does not hand single pages of its blocks back. */
   BUN_JSC_decommitUnusedMarkedBlockPages: "0",
   /** The heap may grow by a fifth of what lives in it before it is collected, and not to four times: the store is few objects, so that takes 30 ms. */
@@ -22,8 +20,6 @@ const normal: Readonly<Record<string, string>> = {
   BUN_JSC_minEdenToOldGenerationRatio: "0.14",
   /** How often it looks whether anything became garbage, in milliseconds: a node with a thousand idle spaces would do little else every second. */
   BUN_GC_TIMER_INTERVAL: "30000",
-  /** What runs often is compiled as soon as usual: the executable does that ten times as late, for the sake of short commands. */
-  BUN_JSC_thresholdForJITAfterWarmUp: "500",
   /** What runs is compiled to the last degree after ten times as much as usual: else that takes a third of a node's time at first, for what is seldom run, too. */
   BUN_JSC_thresholdForFTLOptimizeAfterWarmUp: "1000000",
   /** Towards that a pass of a loop counts as much as a call, not a fifteenth: loops over the commands of a batch are where the time goes. */

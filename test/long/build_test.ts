@@ -10,10 +10,9 @@ const root = dirname(dirname(dirname(fileURLToPath(import.meta.url))));
 
 /** Says what it was built with, and what it was told by the environment and the directory that it was started in. */
 const program = `
-  import { existsSync } from "node:fs";
   declare const PROA_VERSION: string;
-  const { PROBE: probe = null, BUN_OPTIONS: options = null } = process.env;
-  console.log(JSON.stringify({ version: PROA_VERSION, probe, options, files: ["etc", "dist"].filter(existsSync) }));
+  const { PROBE: probe = null } = process.env;
+  console.log(JSON.stringify({ version: PROA_VERSION, probe }));
   await Promise.resolve();
 `;
 
@@ -31,8 +30,8 @@ async function inSources(
   const home = fs.mkdtempSync(join(tmpdir(), "proa build "));
   try {
     for (const folder of ["scripts", "src", "cli"]) fs.mkdirSync(join(home, folder));
-    for (const name of ["build.ts", "executable_start.ts"])
-      fs.copyFileSync(join(root, "scripts", name), join(home, "scripts", name));
+    fs.copyFileSync(join(root, "scripts", "build.ts"), join(home, "scripts", "build.ts"));
+    fs.writeFileSync(join(home, "scripts", "build_page.ts"), "");
     fs.writeFileSync(join(home, "cli", "bun.ts"), program);
     fs.writeFileSync(join(home, "cli", "deno.ts"), portable);
     fs.writeFileSync(join(home, "src", "part.ts"), "");
@@ -59,7 +58,7 @@ async function saidBy(home: string, options: RunOptions = {}): Promise<unknown> 
   return JSON.parse(stdout);
 }
 
-const silent = { version: "9.8.7", probe: null, options: null, files: [] };
+const silent = { version: "9.8.7", probe: null };
 
 test(
   "the executable is compiled once, whoever asks, and again when a source or the revision changed",
@@ -112,10 +111,8 @@ test(
   60_000,
 );
 
-const isAdapted = process.platform === "linux" && process.arch === "x64";
-
 test(
-  "the executable obeys nothing that is meant for Bun, and a build that fails leaves it",
+  "the executable loads no code or settings from outside, and a failed build keeps it",
   () =>
     inSources(async (home, build) => {
       await build();
@@ -127,22 +124,12 @@ test(
       fs.writeFileSync(hostile, 'process.env["PROBE"] = "obeyed"; console.log("obeyed");');
       expect(await saidBy(home, { cwd })).toEqual(silent);
 
-      // Variables are handed on.
       const options = `--preload=${hostile}`;
-      if (isAdapted) expect(await saidBy(home, { env: { BUN_OPTIONS: options } })).toEqual({ ...silent, options });
-      if (isAdapted) expect(await saidBy(home, { env: { BUN_BE_BUN: "1" } })).toEqual(silent);
-      const others = { NODE_OPTIONS: options, BUN_INSPECT_PRELOAD: hostile, BUN_PRELOAD: hostile };
-      expect(await saidBy(home, { env: others })).toEqual(silent);
-
-      const { stderr: settings } = await run(join(home, "dist", "proa"), [], { env: { MIMALLOC_VERBOSE: "1" } });
-      if (isAdapted) expect(settings).toContain("option 'allow_thp': 1 ");
-      const { stderr: engine } = await run(join(home, "dist", "proa"), [], { env: { BUN_JSC_dumpOptions: "3" } });
-      if (isAdapted) expect(engine).toContain(" thresholdForJITAfterWarmUp=5000\n");
-
-      // It starts where the working directory was deleted, in a directory without files.
-      const line = 'mkdir gone && cd gone && rmdir ../gone && exec "$0"';
-      const lost = await run("sh", ["-c", line, join(home, "dist", "proa")], { cwd: home, env: {} });
-      if (isAdapted) expect([lost.status, lost.stderr, JSON.parse(lost.stdout)]).toEqual([0, "", silent]);
+      const preloaded = await run(join(home, "dist", "proa"), [], { env: { BUN_OPTIONS: options } });
+      expect([preloaded.status, preloaded.stdout]).toEqual([1, ""]);
+      expect(await saidBy(home, { env: { NODE_OPTIONS: options, BUN_PRELOAD: hostile } })).toEqual(silent);
+      const inspected = await run(join(home, "dist", "proa"), [], { env: { BUN_INSPECT_PRELOAD: hostile } });
+      expect(inspected.stdout).not.toContain("obeyed");
 
       const before = inodeOf(home);
       fs.writeFileSync(join(home, "cli", "bun.ts"), 'import "../missing.ts";');
