@@ -1,7 +1,6 @@
 /**
  * Compiles what the npm package holds to `dist/npm`: JavaScript for Bun, Deno and Node.js, and the types that a program sees.
- * npm calls it before it packs a clone, and, with the argument `prepare`, when the package is installed from git. Needs
- * Node.js and the package typescript alone, because nothing else is sure to be there then.
+ * npm runs this script before it packs a clone, and with the argument `prepare` after it installs the dependencies.
  */
 import { spawnSync } from "node:child_process";
 import { chmodSync, existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
@@ -14,6 +13,7 @@ const out = join(root, "dist", "npm");
 const entries = ["src/mod.js", "src/connect.js"];
 
 if (process.argv[2] !== "prepare" || isInstalledElsewhere()) build();
+else if (existsSync(join(root, "node_modules", "bun"))) runNode(["scripts/run.mjs", "page"]);
 
 /** npm also prepares a clone in which someone runs `npm ci`: there the package is not needed, and the time is. */
 function isInstalledElsewhere() {
@@ -22,14 +22,9 @@ function isInstalledElsewhere() {
 }
 
 function build() {
-  const compiler = join(root, "node_modules", "typescript", "bin", "tsc");
-  if (!existsSync(compiler)) fail("the package typescript is missing: run npm ci");
+  runNode(["scripts/run.mjs", process.argv[2] === "prepare" ? "page" : "install"]);
   rmSync(out, { recursive: true, force: true });
-  const { status } = spawnSync(process.execPath, [compiler, "-p", "tsconfig.package.json"], {
-    cwd: root,
-    stdio: ["ignore", 2, 2], // stdout belongs to npm pack
-  });
-  if (status !== 0) fail("the compiler failed");
+  runNode(["node_modules/typescript/bin/tsc", "-p", "tsconfig.package.json"]);
   keepPublicTypes();
   const { version } = JSON.parse(readFileSync(join(root, "package.json"), "utf8"));
   writeFileSync(join(out, "package.json"), `${JSON.stringify({ type: "module", version })}\n`);
@@ -58,6 +53,11 @@ function keepPublicTypes() {
     const file = join(out, name);
     if (name.endsWith(".d.ts") && !wanted.has(file)) rmSync(file);
   }
+}
+
+function runNode(args) {
+  const { status } = spawnSync(process.execPath, args, { cwd: root, stdio: ["ignore", 2, 2] }); // stdout is npm's
+  if (status !== 0) fail(`${args[0]} failed`);
 }
 
 function fail(reason) {

@@ -60,27 +60,25 @@ function hasGlibc(): boolean {
   return typeof header === "object" && header !== null && "glibcVersionRuntime" in header;
 }
 
-/** What the licences of the packages inside the executable ask to be shown with it. */
+/** The licences of all bundled packages, including transitive dependencies. */
 function thirdPartyNotices(): string {
-  const manifest = readManifest(join(root, "package.json"));
-  const parts = [...Object.keys(manifest.dependencies ?? {}), ...pagePackages].map((name) => {
-    const folder = join(root, "node_modules", name);
-    const { version, license } = readManifest(join(folder, "package.json"));
-    const text = readFileSync(join(folder, "LICENSE"), "utf8").trim();
-    return `${name} ${version} (${license})\n\n${text}\n`;
-  });
-  const runtime = `Bun ${Bun.version} (MIT), with the parts that it names itself: https://bun.com\n`;
+  const { packages } = JSON.parse(readFileSync(join(root, "package-lock.json"), "utf8")) as Lockfile; // written by npm
+  const inPage = new Set(pagePackages.map((name) => `node_modules/${name}`));
+  const parts = Object.entries(packages)
+    .filter(([path, { dev }]) => path !== "" && (dev !== true || inPage.has(path)) && existsSync(join(root, path)))
+    .map(([path, { version, license = "see below" }]) => {
+      const files = readdirSync(join(root, path)).filter((name) => /^(licen[cs]e|copying|notice)/i.test(name));
+      if (files.length === 0) throw new Error(`Cannot release: ${path} has no licence file`);
+      const texts = files.map((name) => readFileSync(join(root, path, name), "utf8").trim());
+      return `${path.replace(/.*node_modules\//, "")} ${version} (${license})\n\n${texts.join("\n\n")}\n`;
+    });
+  const runtime = `Bun ${Bun.version} (MIT), which links JavaScriptCore (LGPL-2) and the other libraries listed at
+https://github.com/oven-sh/bun/blob/main/LICENSE.md\n`;
   return ["The executable contains:\n", runtime, ...parts].join(`\n${"-".repeat(80)}\n\n`);
 }
 
-interface Manifest {
-  readonly version: string;
-  readonly license: string;
-  readonly dependencies?: Readonly<Record<string, string>>;
-}
-
-function readManifest(file: string): Manifest {
-  return JSON.parse(readFileSync(file, "utf8")) as Manifest; // made by npm, which checked it
+interface Lockfile {
+  readonly packages: Readonly<Record<string, { version: string; license?: string; dev?: boolean }>>;
 }
 
 function sha256(file: string): string {
@@ -99,7 +97,7 @@ function main(): void {
   if (values.only !== undefined && values.only !== "host") throw new Error("Cannot release: --only takes host");
   const wanted = values.only === "host" ? [hostPlatform()] : platforms;
   const directory = prepareDirectory(values.out);
-  if (!pageIsCurrent()) throw new Error("Cannot release: run bun scripts/build_page.ts, and commit src/ui/bundle.ts");
+  if (!pageIsCurrent()) throw new Error("Cannot release: the dashboard bundle is out of date; run npm run release");
   for (const name of buildRelease(directory, wanted)) console.log(join(directory, name));
 }
 

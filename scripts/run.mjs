@@ -30,6 +30,10 @@ switch (verb) {
     install();
     buildPage();
     break;
+  case "page":
+    installBun();
+    buildPage();
+    break;
   case "start":
     install();
     build();
@@ -48,7 +52,7 @@ switch (verb) {
     handOver(bun, [...tests, ...(rest.length > 0 ? rest : ["test/long"])], seldomCompiled);
     break;
   default:
-    fail(`Cannot run ${verb ?? "nothing"}: the verbs are install, start, test and test:long`);
+    fail(`Cannot run ${verb ?? "nothing"}: the verbs are install, page, start, test and test:long`);
 }
 
 /** What nodes serve to browsers, and then the executable, each only where it is out of date. */
@@ -66,8 +70,12 @@ function install() {
   if (!isInstalled()) {
     console.error("proa: installing the packages of package-lock.json");
     if (process.versions.bun !== undefined) run(process.execPath, ["install", "--frozen-lockfile"]);
-    else npm(["ci", "--include=dev", "--no-audit", "--no-fund", "--loglevel=error"]);
+    else npm(["ci", "--include=dev", "--dry-run=false", "--no-audit", "--no-fund", "--loglevel=error"]);
   }
+  installBun();
+}
+
+function installBun() {
   if (bunRuns()) return;
   // The package puts the executable in place by a script of its own, which npm skips where scripts are switched off.
   run(process.execPath, [join("node_modules", "bun", "install.js")]);

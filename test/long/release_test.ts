@@ -23,6 +23,8 @@ test("a release for this machine installs and runs", async () => {
     expect(fs.readdirSync(release).sort()).toEqual(
       ["LICENSE", "SHA256SUMS", "THIRD_PARTY_NOTICES", "install.sh", basename(built.stdout.trim())].sort(),
     );
+    const notices = fs.readFileSync(join(release, "THIRD_PARTY_NOTICES"), "utf8");
+    for (const name of ["zod", "preact", "@peculiar/asn1-x509"]) expect(notices).toContain(`\n${name} `);
     const installed = await run("sh", [join(release, "install.sh"), "--dir", join(home, "bin")]);
     expect(installed.stdout).toContain("installed proa ");
     const version = await run(join(home, "bin", "proa"), ["version"], { cwd: home });
