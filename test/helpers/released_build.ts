@@ -7,7 +7,7 @@ import { fileURLToPath } from "node:url";
 const root = dirname(dirname(dirname(fileURLToPath(import.meta.url))));
 
 /** What a cluster may be upgraded from, and go back to until all of it is upgraded; the newest is the last. */
-export const releasedCommits = ["f3a0b72", "157292b", "beb5d7d", "618c0cf", "7f61497", "92a8347"] as const;
+export const releasedCommits = ["f3a0b72", "157292b", "beb5d7d", "618c0cf", "7f61497", "92a8347", "33df7d8"] as const;
 
 export type ReleasedCommit = (typeof releasedCommits)[number];
 

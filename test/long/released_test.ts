@@ -43,6 +43,12 @@ const samples: Readonly<Record<ReleasedCommit, Sample>> = {
     users: [{ name: "ada", roles: ["app"] }],
     space: { name: "team", keys: 40 },
   },
+  "33df7d8": {
+    snapshot: { keys: 38, revision: 41 },
+    committedIndex: 46,
+    users: [{ name: "ada", roles: ["app"] }],
+    space: { name: "team", keys: 40 },
+  },
 };
 
 /** One node, whose store and directory each sample replaces. */
