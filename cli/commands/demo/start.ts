@@ -64,8 +64,9 @@ export async function orStop(
   const first = await Promise.race([starting, signalled]);
   if (typeof first !== "number") return first;
   await cluster.stopChildren();
-  await starting; // it has lost its nodes, and cleans up what it made
+  const outcome = await starting; // a failed start removes its own data
   await cluster.stopChildren(); // those that it started while the others ended
+  if (outcome.ok && outcome.fresh) for (const { id } of outcome.file.servers) cluster.layout.removeData(id);
   process.exit(first);
 }
 
