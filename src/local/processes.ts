@@ -1,6 +1,7 @@
 /** What can be said and done about a process of this machine by its id. Never certain: ids are reused. */
 import { spawnSync } from "node:child_process";
 import { readFileSync } from "node:fs";
+import { ProaError } from "../lib/errors.ts";
 import { hasCode } from "../lib/system_errors.ts";
 import { waitUntil } from "./wait.ts";
 
@@ -16,8 +17,17 @@ export function processRuns(pid: number): boolean {
   return !isZombie(pid);
 }
 
+/** Throws USAGE on Windows, which has no /bin/sh, process groups or job control signals. */
+export function requirePosix(command: string, needs: string): void {
+  if (process.platform !== "win32") return;
+  throw new ProaError("USAGE", `proa ${command} is not supported on Windows: it requires ${needs}`, {
+    hint: "run the command in WSL",
+  });
+}
+
 /** Sends a signal to a process, or with `-pid` to its group. False when it is gone. */
 export function signalProcess(pid: number, signal: NodeJS.Signals): boolean {
+  if (signal === "SIGCONT" && process.platform === "win32") return processRuns(pid); // no process is ever paused
   try {
     process.kill(pid, signal);
     return true;
@@ -29,6 +39,7 @@ export function signalProcess(pid: number, signal: NodeJS.Signals): boolean {
 
 /** Whether a process stands still because of a signal, until another one lets it go on. */
 export function processIsPaused(pid: number): boolean {
+  if (process.platform === "win32") return false; // Windows has no SIGSTOP
   if (process.platform === "linux") return stateOf(pid) === "T";
   return spawnSync("ps", ["-o", "state=", "-p", String(pid)])
     .stdout.toString()

@@ -9,7 +9,7 @@ import { type Direction, type LinkFault, type Trouble, withTrouble } from "../..
 import { ProaError } from "../../../src/lib/errors.ts";
 import { faultJson } from "../../../src/local/fault_files.ts";
 import type { NodeFile } from "../../../src/local/node_file.ts";
-import { processIsPaused, signalProcess } from "../../../src/local/processes.ts";
+import { processIsPaused, requirePosix, signalProcess } from "../../../src/local/processes.ts";
 import { waitUntil } from "../../../src/local/wait.ts";
 
 interface Place {
@@ -20,6 +20,7 @@ export async function pauseNodes(
   { nodes, dir }: Place & { readonly nodes: readonly NodeName[] },
   context: Context,
 ): Promise<void> {
+  requirePosix("demo pause", "SIGSTOP");
   refuseNone(nodes, "proa demo pause leader");
   const demo = runningDemo(dir, context);
   const ids = await idsOf(nodes, demo, "pause", context);

@@ -8,6 +8,7 @@ import { exitOfSignal } from "../../process/stop_signals.ts";
 import type { Lock } from "../../../src/client/leases/lock.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
 import { quoteWord } from "../../../src/lib/shell_quote.ts";
+import { requirePosix } from "../../../src/local/processes.ts";
 
 export interface LockRequest {
   readonly name: string;
@@ -26,6 +27,7 @@ export async function runLocked(request: LockRequest, context: Context): Promise
     const hint = `name it after --, as in proa lock ${quoteWord(name)} -- ./backup.sh`;
     throw usageError("lock", "the program is missing", hint);
   }
+  requirePosix("lock", "/bin/sh and process groups to stop the program when the lock is lost");
   const signals = new Signals();
   using client = libraryClient(context);
   let child: GuardedChild | null = null;
