@@ -90,10 +90,7 @@ function bundle(outfile: string): void {
 }
 
 /** Runs the compiler of Bun, and moves what it made to `outfile`. */
-function runBuilder(
-  outfile: string,
-  argumentsFor: (built: string) => readonly string[],
-): void {
+function runBuilder(outfile: string, argumentsFor: (built: string) => readonly string[]): void {
   const temporary = join(dirname(outfile), `.build-${process.pid}`);
   const built = join(temporary, `proa${/\.(?:exe|mjs)$/.exec(outfile)?.[0] ?? ""}`);
   mkdirSync(temporary, { recursive: true });

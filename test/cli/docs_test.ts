@@ -9,9 +9,16 @@ test("docs/reference/cli.md is up to date; else: bun scripts/generate_cli_docs.t
   expect(readFileSync(manualPath, "utf8") === cliManual()).toBe(true);
 });
 
-/** What the indented lines of a page give to `proa`: without comments, redirections and "…", and with the page's variables filled in. */
+/** The arguments of `proa` in the examples of a page: without comments, redirections and "…", and with the page's variables filled in. */
 function commandsOf(page: string): readonly string[] {
-  const lines = [...page.matchAll(/^ {4}(.+)$/gm)].map(([, line = ""]) => line.replace(/ +# .*$/, ""));
+  const fence = /^```(\w*).*\n([^]*?)^```/gm;
+  const fenced = [...page.matchAll(fence)].flatMap(([, language, text = ""]) => {
+    const all = text.replaceAll(/ *\\\n */g, " ").split("\n");
+    if (language === "console") return all.flatMap((line) => /^[\w-]*\$ (.*)/.exec(line)?.[1] ?? []);
+    return language === "sh" || language === "bash" ? all : [];
+  });
+  const indented = [...page.replaceAll(fence, "").matchAll(/^ {4}(.+)$/gm)].map(([, line = ""]) => line);
+  const lines = [...fenced, ...indented].map((line) => line.replace(/ +# .*$/, ""));
   const variables = new Map([["id", "1"]]);
   for (const line of lines) {
     const [, name, value] = /^(\w+)='([^']*)'$/.exec(line) ?? [];
@@ -26,7 +33,7 @@ function commandsOf(page: string): readonly string[] {
 }
 
 test("every command in the README and the manual is one that proa takes", () => {
-  const folder = dirname(manualPath);
+  const folder = dirname(dirname(manualPath));
   const pages = readdirSync(folder, { recursive: true }).filter(
     (name) => name.endsWith(".md") && !name.endsWith("cli.md"),
   );

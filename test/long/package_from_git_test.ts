@@ -1,9 +1,11 @@
 /** The npm package, installed from git: in a file of its own, since it waits for the registry longer than for anything else. */
 import { expect, test } from "bun:test";
+import { existsSync } from "node:fs";
+import { join } from "node:path";
 import { run } from "../helpers/run.ts";
 import { inProject, obstacleToRegistry, root } from "./project.ts";
 
-const obstacle = await obstacleToRegistry();
+const obstacle = existsSync(join(root, ".git")) ? await obstacleToRegistry() : "this is not a git clone";
 if (obstacle !== null) console.error(`the npm package is not tested: ${obstacle}`);
 
 test.skipIf(obstacle !== null)(
