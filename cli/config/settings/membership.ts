@@ -1,0 +1,115 @@
+/** Node settings: identity, addresses and data directory. */
+import { ProaError } from "../../../src/lib/errors.ts";
+import { formatListenAddress, parseListenAddress } from "../../../src/local/listen_address.ts";
+import { formatServers, parseServers } from "../../../src/local/server_list.ts";
+import { option } from "../../parser/command.ts";
+import { pathText } from "../../parser/home_path.ts";
+import { endpointList, idList, integer } from "../../parser/values.ts";
+import { setting, optionalSetting } from "./setting.ts";
+
+const nodeIdMax = 0xffff_ffff;
+
+export const membershipSettings = {
+  id: setting({
+    key: "id",
+    shape: { kind: "integer" },
+    sample: 1,
+    isNeeded: true,
+    option: option("number", integer(1, nodeIdMax), "the id of this node in the server list"),
+    toml: (id) => id,
+  }),
+  servers: setting({
+    key: "servers",
+    shape: { kind: "list" },
+    sample: ["1,127.0.0.1:4001", "2,127.0.0.1:4002", "3,127.0.0.1:4003"],
+    isNeeded: true,
+    option: option(
+      "list",
+      parseServers,
+      "all nodes, as 'id,host:replicate[,host:service];…'; the service port defaults to the replicate port + 1000",
+    ),
+    toml: (servers) => servers.map((server) => formatServers([server])),
+  }),
+  members: setting({
+    key: "members",
+    shape: { kind: "list" },
+    sample: "1,2,3",
+    option: option(
+      "ids",
+      idList,
+      "the nodes of the server list that vote in a new cluster: 1,2,3; all but the observers unless given",
+    ),
+    toml: (ids) => ids.join(","),
+  }),
+  observers: setting({
+    key: "observers",
+    shape: { kind: "list" },
+    sample: "4,5",
+    option: option(
+      "ids",
+      idList,
+      "the nodes of the server list that only receive the log in a new cluster, and never vote: 4,5",
+    ),
+    toml: (ids) => ids.join(","),
+  }),
+  join: setting({
+    key: "join",
+    shape: { kind: "list" },
+    sample: "127.0.0.1:5001",
+    option: option(
+      "list",
+      endpointList,
+      "join the running cluster that serves at these endpoints, host:port,…, instead of making a new one",
+    ),
+    toml: (endpoints) => endpoints.join(","),
+  }),
+  listen: optionalSetting({
+    key: "listen",
+    shape: { kind: "text" },
+    sample: "0.0.0.0:4001",
+    option: option(
+      "address",
+      parseListenAddress,
+      "where this node listens for other nodes, if not at its address in the server list: 0.0.0.0, 10.0.0.1:4001, [::]:4001",
+    ),
+    toml: formatListenAddress,
+  }),
+  listenService: optionalSetting({
+    key: "listen_service",
+    shape: { kind: "text" },
+    sample: "0.0.0.0:5001",
+    option: option("address", parseListenAddress, "the same for clients: 0.0.0.0, 127.0.0.1:5001, [::]:5001"),
+    toml: formatListenAddress,
+  }),
+  data: setting({
+    key: "data",
+    shape: { kind: "path" },
+    sample: "./n1",
+    isNeeded: true,
+    option: option("directory", pathText, "where this node keeps its data, made when it does not exist"),
+    toml: (value) => value,
+  }),
+  cluster: setting({
+    key: "cluster",
+    shape: { kind: "text" },
+    sample: "proa",
+    option: option("name", clusterName, "the name of the cluster: nodes with another name are refused", {
+      defaultText: "proa",
+    }),
+    toml: (value) => value,
+  }),
+} as const;
+
+/** Names go into files and messages of all nodes. */
+const clusterNamePattern = /^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$/;
+
+function clusterName(value: string): string {
+  if (clusterNamePattern.test(value)) return value;
+  throw new ProaError(
+    "USAGE",
+    `Cannot use the cluster name ${JSON.stringify(value)}: expected 1 to 63 letters, digits, dots, dashes or underscores`,
+    {
+      hint: "it begins with a letter or a digit",
+    },
+  );
+}

@@ -1,0 +1,101 @@
+/** Node settings: the peer transport and TLS. */
+import { option } from "../../parser/command.ts";
+import { pathText } from "../../parser/home_path.ts";
+import { choice, integer } from "../../parser/values.ts";
+import { setting, optionalSetting } from "./setting.ts";
+
+const transportKinds = ["tcp", "udp"] as const;
+/** Smaller ones would have no room for what a datagram needs beside its content. */
+const mtuMin = 512;
+/** The most that UDP carries over IPv4. */
+const mtuMax = 65_507;
+const tlsModes = ["required", "both"] as const;
+const certificateNeeds = ["required", "optional"] as const;
+
+export const networkSettings = {
+  transport: setting({
+    key: "transport.kind",
+    shape: { kind: "choice", words: transportKinds },
+    sample: "tcp",
+    option: option(
+      "kind",
+      choice(...transportKinds),
+      "what carries the messages between nodes: tcp or udp; the same on all nodes",
+      { defaultText: "tcp" },
+    ),
+    toml: (value) => value,
+  }),
+  mtu: optionalSetting({
+    key: "transport.mtu",
+    shape: { kind: "integer" },
+    sample: 1200,
+    option: option(
+      "bytes",
+      integer(mtuMin, mtuMax),
+      "the largest datagram that --transport udp sends; 16384 to a peer on the same machine and 1200 to others unless given",
+    ),
+    toml: (value) => value,
+  }),
+  clusterKeyFile: optionalSetting({
+    key: "transport.cluster_key_file",
+    shape: { kind: "path" },
+    sample: "./cluster.key",
+    option: option(
+      "file",
+      pathText,
+      "a file with the secret that all nodes share, such as one made by: openssl rand -hex 32 > cluster.key",
+    ),
+    toml: (value) => value,
+  }),
+  cert: optionalSetting({
+    key: "tls.cert",
+    shape: { kind: "path" },
+    sample: "./tls/node-1.crt",
+    option: option(
+      "file",
+      pathText,
+      "the certificate of this node, as proa cert node makes it; makes both ports speak TLS, see docs/operating/tls.md",
+    ),
+    toml: (value) => value,
+  }),
+  key: optionalSetting({
+    key: "tls.key",
+    shape: { kind: "path" },
+    sample: "./tls/node-1.key",
+    option: option("file", pathText, "its private key; beside the certificate unless given: node-1.key for node-1.crt"),
+    toml: (value) => value,
+  }),
+  ca: optionalSetting({
+    key: "tls.ca",
+    shape: { kind: "path" },
+    sample: "./tls/ca.crt",
+    option: option(
+      "file",
+      pathText,
+      "the authority that signs the certificates of nodes and clients; ca.crt beside the certificate unless given",
+    ),
+    toml: (value) => value,
+  }),
+  tls: optionalSetting({
+    key: "tls.mode",
+    shape: { kind: "choice", words: tlsModes },
+    sample: "required",
+    option: option(
+      "mode",
+      choice(...tlsModes),
+      "with --cert, whether clients and nodes without TLS are served, too, while a cluster changes to it: both; required unless given",
+    ),
+    toml: (value) => value,
+  }),
+  clientCerts: optionalSetting({
+    key: "tls.client_certs",
+    shape: { kind: "choice", words: certificateNeeds },
+    sample: "required",
+    option: option(
+      "need",
+      choice(...certificateNeeds),
+      "with --cert, whether clients must show a certificate of the authority: optional; required unless given",
+    ),
+    toml: (value) => value,
+  }),
+} as const;

@@ -1,0 +1,61 @@
+/** Node settings: timeouts, snapshots and memory. */
+import { option } from "../../parser/command.ts";
+import { byteSize, choice, duration, integer } from "../../parser/values.ts";
+import { setting, durationText } from "./setting.ts";
+
+const memoryUses = ["normal", "small"] as const;
+
+export const tuningSettings = {
+  electionTimeout: setting({
+    key: "timing.election_timeout",
+    shape: { kind: "text" },
+    sample: "400ms",
+    option: option("duration", duration, "how long a follower waits for its leader before it starts an election", {
+      defaultText: "400ms",
+    }),
+    toml: durationText,
+  }),
+  heartbeat: setting({
+    key: "timing.heartbeat",
+    shape: { kind: "text" },
+    sample: "80ms",
+    option: option("duration", duration, "how often a leader sends heartbeats", { defaultText: "80ms" }),
+    toml: durationText,
+  }),
+  snapshotEntries: setting({
+    key: "snapshots.entries",
+    shape: { kind: "integer" },
+    sample: 100_000,
+    option: option(
+      "number",
+      integer(1, 1e9),
+      "after how many entries of the log a node writes its store to a snapshot and forgets them; a tenth of them stays for nodes that lag",
+      { defaultText: "100000" },
+    ),
+    toml: (value) => value,
+  }),
+  snapshotSize: setting({
+    key: "snapshots.size",
+    shape: { kind: "text" },
+    sample: "128MiB",
+    option: option(
+      "size",
+      byteSize,
+      "the same by the size of the log, or half the size of the last snapshot where that is more",
+      { defaultText: "128MiB" },
+    ),
+    toml: (bytes) => String(bytes),
+  }),
+  memory: setting({
+    key: "memory",
+    shape: { kind: "choice", words: memoryUses },
+    sample: "small",
+    option: option(
+      "use",
+      choice(...memoryUses),
+      "normal, or small: for machines that have little, at the price of speed under load",
+      { defaultText: "normal" },
+    ),
+    toml: (value) => value,
+  }),
+} as const;

@@ -1,0 +1,47 @@
+/** Derives the addresses of a node and its peers from its settings and the membership. */
+import { assert } from "../lib/assert.ts";
+import { ProaError } from "../lib/errors.ts";
+import { formatHostPort, parseServers, type ServerAddress } from "../local/server_list.ts";
+import type { Node } from "../node/mod.ts";
+import type { Server } from "../raft/mod.ts";
+import type { NodeSettings } from "./settings.ts";
+
+export function selfOf(node: Node, { id, servers }: NodeSettings): ServerAddress {
+  const self = node.servers.find((server) => server.id === id);
+  if (self !== undefined) return parseAddress(self);
+  const own = servers.find((server) => server.id === id);
+  if (own !== undefined) return own;
+  throw notListed(id, node.servers);
+}
+
+export function notListed(id: number, servers: readonly { readonly id: number }[]): ProaError {
+  const names = servers.map((server) => server.id).join(", ");
+  return new ProaError("USAGE", `Cannot start node ${String(id)}: the server list names ${names}`, {
+    hint: `add the node to --servers, or correct --id; a running cluster is told by: proa cluster add ${String(id)} host:port`,
+  });
+}
+
+/** Where nodes listen, as the operator and the cluster that is joined say. */
+export function serversOf({ servers, join }: NodeSettings): readonly Server[] {
+  const book = new Map((join?.servers ?? []).map((server) => [server.id, server]));
+  for (const server of servers) book.set(server.id, addressesOf(server));
+  return [...book.values()].sort((a, b) => a.id - b.id);
+}
+
+/** Where clients of etcd reach the node: on the host of its service port. */
+export function etcdAddressOf(
+  { service }: Pick<ServerAddress, "service">,
+  { etcdPort = null }: NodeSettings,
+): string | null {
+  return etcdPort === null ? null : formatHostPort({ host: service.host, port: etcdPort });
+}
+
+export function parseAddress({ id, replicate, service }: Server): ServerAddress {
+  const [address] = parseServers(`${String(id)},${replicate},${service}`);
+  assert(address !== undefined, "an address is one element of a server list");
+  return address;
+}
+
+export function addressesOf({ id, replicate, service }: ServerAddress): Server {
+  return { id, replicate: formatHostPort(replicate), service: formatHostPort(service) };
+}

@@ -1,0 +1,111 @@
+/** Opens the ports that clients connect to: the service port and the etcd port. */
+import { AuditLog } from "../auth/audit_log.ts";
+import type { Disposals } from "../lib/disposals.ts";
+import { ProaError } from "../lib/errors.ts";
+import type { Logger } from "../lib/logger.ts";
+import { errorCode } from "../lib/system_errors.ts";
+import { formatHostPort, type HostPort, type ServerAddress } from "../local/server_list.ts";
+import { spareDescriptors } from "../net/http/descriptors.ts";
+import type { Node } from "../node/mod.ts";
+import { machineOf } from "../runtime/machine.ts";
+import { systemClock } from "../runtime/system_clock.ts";
+import { defaultServiceLimits } from "../service/limits.ts";
+import { snapshotsDirectory } from "../storage/mod.ts";
+import { etcdAddressOf } from "./addresses.ts";
+import type { Breakable } from "./fault_injection.ts";
+import type { SecureNode } from "./secure_node.ts";
+import { createService } from "./service_port.ts";
+import type { NodeSettings, Surroundings } from "./settings.ts";
+
+/** The parts of a starting node that its client ports use. */
+interface NodeParts {
+  readonly node: Node;
+  readonly secure: SecureNode | null;
+  readonly breakable: Breakable | null;
+  /** The advertised addresses of the node. */
+  readonly self: ServerAddress;
+  readonly replicateHere: HostPort;
+  readonly serviceHere: HostPort;
+  /** Collects everything that must be closed when the node stops. */
+  readonly running: Disposals;
+}
+
+/** Opens the service port and, if one is configured, the etcd port. Returns the service port. */
+export async function openClientPorts(
+  settings: NodeSettings,
+  { node, secure, breakable, self, replicateHere, serviceHere, running }: NodeParts,
+  { runtime, logger }: Surroundings,
+): ReturnType<typeof createService> {
+  const { data, id } = settings;
+  const audit = auditOf(settings, logger);
+  if (audit !== null) running.defer(() => audit.close());
+  const { host: hostname, port } = serviceHere;
+  const spare = spareDescriptors();
+  let etcd: { connections(): number; stop(): Promise<void> } | null = null;
+  const service = await createService({
+    node,
+    runtime,
+    clock: systemClock,
+    logger,
+    limits: defaultServiceLimits,
+    hostname,
+    port,
+    allowedHosts: settings.allowedHosts ?? [],
+    spareDescriptors: spare,
+    clientsElsewhere: () => etcd?.connections() ?? 0,
+    breakable,
+    audit,
+    demo: breakable?.demo ?? null,
+    page: settings.ui === false ? null : async (asked) => (await import("../ui/serve.ts")).servePage(asked),
+    machine: machineOf(runtime, { directory: data, snapshots: snapshotsDirectory }),
+    tls: secure?.service ?? null,
+    start: {
+      replicate: formatHostPort(replicateHere),
+      service: formatHostPort(serviceHere),
+      directory: data,
+      election_timeout_ms: settings.limits.electionTimeoutMs,
+      heartbeat_ms: settings.limits.heartbeatMs,
+      needs_certificate: secure !== null && secure.service.needsCertificate && !secure.service.acceptsPlain,
+      takes_faults: breakable !== null,
+    },
+  });
+  running.defer(() => service.stop());
+  if (settings.etcdPort !== undefined && settings.etcdPort !== null) {
+    const { startEtcdServer } = await import("../protocols/etcd/mod.ts"); // only nodes that are asked for it load it
+    const server = await startEtcdServer({
+      ...{ service: service.context, runtime, logger, hostname, port: settings.etcdPort },
+      address: etcdAddressOf(self, settings) ?? "",
+      ...(settings.etcdSpace !== undefined && { space: settings.etcdSpace }),
+      allowedHosts: settings.allowedHosts ?? [],
+      spareDescriptors: spare,
+      clientsElsewhere: () => service.connections(),
+      tls:
+        secure === null
+          ? null
+          : {
+              ...secure.service,
+              listen: secure.tls.listener({ answersPlain: true, protocols: ["h2", "http/1.1"] }),
+            },
+    });
+    etcd = server;
+    running.defer(() => server.stop());
+    const scheme = secure === null ? "http" : "https";
+    logger.log("info", `node ${String(id)} serves etcd's API at ${scheme}://${etcdAddressOf(self, settings) ?? ""}`);
+  }
+  return service;
+}
+
+/** Throws LOCAL_RESOURCE where the file cannot be opened: a node that should say who did what must not start without. */
+function auditOf({ id, audit = null }: NodeSettings, logger: Logger): AuditLog | null {
+  if (audit === null) return null;
+  try {
+    return new AuditLog({ ...audit, node: id, logger });
+  } catch (error) {
+    const reason = errorCode(error);
+    if (reason === null) throw error;
+    throw new ProaError("LOCAL_RESOURCE", `Cannot open the audit log ${audit.path}: ${reason}`, {
+      hint: "make its directory, or name another file with --audit-log",
+      cause: error,
+    });
+  }
+}

@@ -1,0 +1,92 @@
+/** Constructs the Raft node and its peer transport from the settings. */
+import { createHash, randomBytes } from "node:crypto";
+import { Store } from "../kv/mod.ts";
+import { seededRandom } from "../lib/random.ts";
+import { formatHostPort, type HostPort } from "../local/server_list.ts";
+import type { PeerTls } from "../net/tls/peer_tls.ts";
+import { Node, type NodePorts } from "../node/mod.ts";
+import { newMembership, noMembership } from "../raft/mod.ts";
+import { systemClock, timeOfDay } from "../runtime/system_clock.ts";
+import type { Identity } from "../storage/mod.ts";
+import {
+  defaultDatagramLimits,
+  defaultTcpLimits,
+  TcpTransport,
+  UdpTransport,
+  type ClusterKey,
+} from "../transport/mod.ts";
+import { serversOf, etcdAddressOf, parseAddress } from "./addresses.ts";
+import type { NodeSettings, Surroundings } from "./settings.ts";
+
+export function newNode(
+  settings: NodeSettings,
+  {
+    identity,
+    key,
+    acceptsStrangers,
+  }: { readonly identity: Identity; readonly key: ClusterKey | null; readonly acceptsStrangers: () => boolean },
+  ports: Pick<NodePorts, "storage" | "snapshots" | "transport" | "logger">,
+): Node {
+  const { id, cluster, limits, version, join, observers } = settings;
+  const servers = serversOf(settings);
+  const own = servers.find((server) => server.id === id);
+  const voters = servers.map((server) => server.id).filter((server) => !observers.includes(server));
+  const bootstrap =
+    join === null && voters.length > 0 ? newMembership({ voters, learners: observers, servers }) : noMembership;
+  return new Node(
+    {
+      id,
+      cluster,
+      clusterId: identity.clusterId,
+      directoryNumber: identity.directoryNumber,
+      version,
+      pid: process.pid,
+      servers,
+      bootstrap,
+      limits,
+      transportKind: settings.transport.kind,
+      etcd: own === undefined ? null : etcdAddressOf(parseAddress(own), settings),
+      clusterKey: key?.fingerprint ?? null,
+      acceptsStrangers,
+    },
+    {
+      ...ports,
+      clock: systemClock,
+      timeOfDay,
+      random: seededRandom(randomBytes(4).readUInt32BE()),
+      newMachine: () => new Store(randomBytes(4).readInt32BE()),
+    },
+  );
+}
+
+export function newTransport(
+  { id, transport }: NodeSettings,
+  how: {
+    readonly clusterId: string;
+    readonly listen: () => HostPort;
+    readonly key: ClusterKey | null;
+    readonly tls: PeerTls | null;
+  },
+  { runtime, logger }: Surroundings,
+): TcpTransport | UdpTransport {
+  const shared = { ...how, self: id, peers: [], logger };
+  if (transport.kind === "tcp") return new TcpTransport({ ...shared, limits: defaultTcpLimits });
+  const { mtu } = transport;
+  return new UdpTransport({
+    ...shared,
+    mtu,
+    limits: defaultDatagramLimits,
+    openUdp: (options) => runtime.openUdp(options),
+  });
+}
+
+/**
+ * The cluster id for a directory that has none yet: the same on all nodes, because all are started with the same list.
+ * Directories that have one keep it, so that a cluster may move to other addresses.
+ */
+export function clusterIdOf({ cluster, servers, join }: NodeSettings): string {
+  if (join !== null) return join.clusterId;
+  const hash = createHash("sha256").update(`${cluster}\n`);
+  for (const { id, replicate } of servers) hash.update(`${String(id)},${formatHostPort(replicate)}\n`);
+  return hash.digest("hex").slice(0, 32);
+}

@@ -1,0 +1,56 @@
+/** The settings and the environment that a node is started with. */
+import type { Logger } from "../lib/logger.ts";
+import type { ListenAddress } from "../local/listen_address.ts";
+import type { ServerAddress } from "../local/server_list.ts";
+import type { NodeTlsSettings } from "../net/tls/node_tls.ts";
+import type { NodeLimits, NodeService } from "../node/mod.ts";
+import type { Server } from "../raft/mod.ts";
+import type { Runtime } from "../runtime/runtime.ts";
+
+export interface NodeSettings {
+  readonly id: number;
+  /** Where nodes listen, as far as the operator says so; a new cluster needs all of them, a node that was started before needs none. */
+  readonly servers: readonly ServerAddress[];
+  /** Ids from `servers` that only receive the log in a new cluster: its learners. */
+  readonly observers: readonly number[];
+  /** Where this node listens for other nodes and for clients, if not where they reach it. */
+  readonly listen?: { readonly replicate: ListenAddress | null; readonly service: ListenAddress | null };
+  /** The running cluster that a new node is to join: it starts with an empty configuration and learns the rest from the log. */
+  readonly join: { readonly clusterId: string; readonly servers: readonly Server[] } | null;
+  /** The data directory, an absolute path. */
+  readonly data: string;
+  readonly cluster: string;
+  readonly limits: NodeLimits;
+  readonly transport: TransportSettings;
+  /** Certificates, and who is served without; null, and left out, for a node that speaks no TLS. */
+  readonly tls?: NodeTlsSettings | null;
+  /** Names that requests of browsers may use besides those of the members. */
+  readonly allowedHosts?: readonly string[];
+  /** The port on which the node serves the API of etcd; null or left out: none. */
+  readonly etcdPort?: number | null;
+  /** The space that its clients use where they name none; left out: `default`. */
+  readonly etcdSpace?: string;
+  /** Where it is written who changed what, an absolute path, and whether each write to a key is. */
+  readonly audit?: { readonly path: string; readonly writes: boolean } | null;
+  /** The directory that names the links that this node is to break, an absolute path; without it the node takes no such orders. */
+  readonly allowFaults?: string | null;
+  /** Whether browsers get the dashboard at `/`; they do unless it says no. */
+  readonly ui?: boolean;
+  readonly version: string;
+}
+
+/** What carries the messages between nodes. */
+export interface TransportSettings {
+  readonly kind: "tcp" | "udp";
+  /** The largest datagram, in bytes; null lets the path to each peer decide. Only for `udp`. */
+  readonly mtu: number | null;
+  /** A file with the secret of the cluster; null where there is none: then the replicate port believes every sender. */
+  readonly clusterKeyFile: string | null;
+}
+
+export interface Surroundings {
+  readonly runtime: Runtime;
+  readonly logger: Logger;
+  /** Told once the node serves; it may not be ready yet. */
+  readonly onServing?: (node: NodeService) => void;
+}

@@ -1,0 +1,54 @@
+/** Rejects start-up settings that contradict the data directory, and warns about unsafe settings. */
+import { ProaError } from "../lib/errors.ts";
+import type { Logger } from "../lib/logger.ts";
+import { formatHostPort, type HostPort } from "../local/server_list.ts";
+import type { Node } from "../node/mod.ts";
+import { membersOf } from "../raft/mod.ts";
+import { hasIdentity } from "../storage/mod.ts";
+import { isLoopback } from "../transport/mod.ts";
+import { notListed } from "./addresses.ts";
+import type { NodeSettings } from "./settings.ts";
+
+/** A new node must be told whom it belongs to. */
+export function refuseNowhere(settings: NodeSettings): void {
+  const { data, servers, join, id } = settings;
+  if (join !== null || hasIdentity(data)) return; // a damaged one is refused when the directory is opened
+  if (servers.length > 0) {
+    if (!servers.some((server) => server.id === id)) throw notListed(id, servers);
+    return;
+  }
+  throw new ProaError("USAGE", `Cannot start node ${String(id)}: ${data} is new, and no cluster is named`, {
+    hint: "name all nodes of a new cluster with --servers, or a running one with --join host:port",
+  });
+}
+
+/**
+ * A list with a slip in it must not pass unnoticed in a cluster that is as it was made. Once its members have changed, the
+ * list only says where nodes are: who belongs to the cluster is written in its log.
+ */
+export function refuseOtherMembers(node: Node, { id, servers, data }: NodeSettings): void {
+  const { memberships } = node.inspect(0).log;
+  const members = membersOf(memberships.current);
+  const listed = servers.map((server) => server.id);
+  const isAsMade = memberships.changedIndex === 0 && members.length > 0;
+  if (!isAsMade || listed.length === 0 || members.join() === listed.join()) return;
+  throw new ProaError(
+    "DATA_FOREIGN",
+    `Cannot start node ${String(id)}: the server list names nodes ${listed.join(", ")}, but ${data} belongs to a cluster of ${members.join(", ")}`,
+    { hint: "list exactly those nodes; only their addresses may change" },
+  );
+}
+
+/** Whoever reaches a replicate port without a key can read and change everything. */
+export function warnOfOpenDoor(replicate: HostPort, logger: Logger): void {
+  if (isLoopback(replicate.host)) return;
+  const reason = "without --cluster-key-file everybody who reaches the replicate port can read and change all data";
+  logger.log("warn", "no cluster key", { replicate: formatHostPort(replicate), reason });
+}
+
+/** Bun takes the SQLite of macOS, in which even `fullfsync` only puts writes in order and does not wait for the drive. */
+export function warnOfWeakSync(logger: Logger): void {
+  const reason =
+    "the SQLite of macOS does not wait until the drive has written: a power cut may take the newest writes";
+  logger.log("warn", "weak durability", { reason, hint: "see docs/reference/runtimes.md, Durability on macOS" });
+}
