@@ -8,7 +8,8 @@ import { join } from "node:path";
 import { ByteWriter } from "../src/lib/byte_writer.ts";
 import { entryChecksum } from "../src/lib/checksum.ts";
 import { Store } from "../src/kv/mod.ts";
-import { Batcher } from "../src/node/batcher.ts";
+import { storeFormat } from "../src/node/store_machine.ts";
+import { Batcher } from "../src/replica/batcher.ts";
 import { newMembership } from "../src/raft/mod.ts";
 import { openBunSqlite } from "../src/runtime/bun_sqlite.ts";
 import { openSqliteStorage } from "../src/storage/sqlite.ts";
@@ -52,7 +53,7 @@ measure(`validate ${commandsPerBatch} puts`, "batch", 1000, (round) => {
 });
 
 for (const owned of [true, false]) {
-  const batcher = new Batcher(512 * 1024);
+  const batcher = new Batcher(512 * 1024, storeFormat);
   measure(`batcher: ${commandsPerBatch} puts, ${owned ? "taken over" : "copied"}`, "batch", 2000, (round) => {
     batcher.add({ commands: at(round).subarray(1), count: commandsPerBatch, owned }, part);
     while (batcher.peek() !== undefined) batcher.drop();

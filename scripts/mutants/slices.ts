@@ -13,12 +13,12 @@ export const slicesMutants: readonly Mutant[] = [
     replace: "",
   }),
   mutant("entries overtake a heavy one", {
-    file: "src/node/applier.ts",
-    find: "if (!machine.applySlice(entry, this.results, keysMax)) return;",
-    replace: "machine.applySlice(entry, this.results, keysMax);",
+    file: "src/replica/applier.ts",
+    find: "if (!machine.apply(entry, this.results)) return;",
+    replace: "machine.apply(entry, this.results);",
   }),
   mutant("a snapshot is taken of a part of an entry", {
-    file: "src/node/snapshotter.ts",
+    file: "src/replica/snapshotter.ts",
     find: "if (machine.isApplying) return;",
     replace: "",
   }),

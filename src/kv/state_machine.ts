@@ -2,10 +2,13 @@
 import type { Rules } from "../auth/rules.ts";
 import type { ByteWriter } from "../lib/byte_writer.ts";
 import type { Entry, Index } from "../raft/mod.ts";
+import type { ImageSink, ImageSource } from "../replica/mod.ts";
 import type { LeaseClock } from "./lease_queries.ts";
 import type { LeaseListener, LeaseTime } from "./leases.ts";
 import type { LongRead } from "./long_read.ts";
 import type { Spaces } from "./spaces.ts";
+
+export type { ImageSink, ImageSource };
 
 export interface ReadOptions {
   /** Says what is left to leases; null: this node does not know, because it does not lead. */
@@ -93,20 +96,4 @@ export interface StateMachine {
    * {@link ImageSink.finish} nothing changes, and an attempt may be given up without a call.
    */
   restore(appliedIndex: Index): ImageSink;
-}
-
-/** The image of one state as a stream of bytes: the same on every node, however it is sliced (rule S7). */
-export interface ImageSource {
-  /** The next slice, of 1 to `bytesMax` bytes, good until the next call; null at the end. */
-  next(bytesMax: number): Uint8Array | null;
-  /** Lets go of what was kept for it. May be called again, and after the end. */
-  close(): void;
-}
-
-/** Takes in the slices of an image, cut anywhere. */
-export interface ImageSink {
-  /** Keeps nothing of `slice`. Throws {@link CorruptError} when the image is damaged, after which it must be given up. */
-  push(slice: Uint8Array): void;
-  /** Takes over the whole state, in one step. Throws {@link CorruptError}, changing nothing, unless all of the image was pushed. */
-  finish(): void;
 }

@@ -21,9 +21,9 @@ import {
 } from "../raft/mod.ts";
 import type { NewGroup } from "../storage/mod.ts";
 import type { NodeConfig } from "./config.ts";
-import { Group } from "./group.ts";
-import { HostedGroup } from "./hosted_group.ts";
+import { Group, HostedGroup } from "../replica/mod.ts";
 import type { NodePorts } from "./ports.ts";
+import { StoreMachine } from "./store_machine.ts";
 
 /** That of `default`, which every node hosts, and in whose store the directory of the others stands. */
 export const groupZero: GroupId = 0;
@@ -50,8 +50,8 @@ export interface HostedGroupsPorts extends Omit<NodePorts, "timeOfDay"> {
 }
 
 export class HostedGroups {
-  readonly zero: HostedGroup;
-  private readonly groups = new Map<GroupId, HostedGroup>();
+  readonly zero: HostedGroup<StoreMachine>;
+  private readonly groups = new Map<GroupId, HostedGroup<StoreMachine>>();
   /** The entry of the directory's log by which this node dropped a group last. */
   private droppedAt: Index;
   private cancelDeletion: () => void = () => undefined;
@@ -76,7 +76,7 @@ export class HostedGroups {
     this.deleteLeftovers(); // the power was cut before all was deleted
   }
 
-  get all(): Iterable<HostedGroup> {
+  get all(): Iterable<HostedGroup<StoreMachine>> {
     return this.groups.values();
   }
 
@@ -84,7 +84,7 @@ export class HostedGroups {
     return this.groups.has(group);
   }
 
-  of(group: GroupId): HostedGroup {
+  of(group: GroupId): HostedGroup<StoreMachine> {
     const hosted = group === groupZero ? this.zero : this.groups.get(group);
     assert(hosted !== undefined, "this node does not host the group");
     return hosted;
@@ -119,7 +119,7 @@ export class HostedGroups {
   }
 
   private get directory(): Spaces {
-    return this.zero.group.machine.spaces;
+    return this.zero.group.machine.store.spaces;
   }
 
   /** Whether the directory knows of every group that this node has dropped (rule G1). */
@@ -167,7 +167,7 @@ export class HostedGroups {
     });
   }
 
-  private make(id: GroupId, restored: Restored, now: Millis): HostedGroup {
+  private make(id: GroupId, restored: Restored, now: Millis): HostedGroup<StoreMachine> {
     const { config, ports } = this;
     const { storage, snapshots, transport, clock, timeOfDay } = ports;
     const isZero = id === groupZero;
@@ -188,21 +188,26 @@ export class HostedGroups {
         restored,
         log: storage.reader(id),
         snapshots,
-        machine: ports.newMachine(id),
+        newMachine: (context) => new StoreMachine(ports.newMachine(id), config.limits, context),
         random: ports.random,
         now: () => clock.now(),
         logger: isZero ? ports.logger : loggerOf(nameOf, ports.logger),
         events,
         onChange: () => ports.onChange(id),
-        onPage: (revision) => {
-          for (const listener of hosted.pageListeners) listener(revision);
-        },
         wake: () => ports.wake(hosted),
       },
       now,
     );
     const onMembership = (): void => ports.onChange(id);
-    const hosted = new HostedGroup({ id, group, events, storage, transport, clock, onMembership });
+    const hosted: HostedGroup<StoreMachine> = new HostedGroup({
+      id,
+      group,
+      events,
+      storage,
+      transport,
+      clock,
+      onMembership,
+    });
     return hosted;
   }
 }

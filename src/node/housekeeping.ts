@@ -3,12 +3,8 @@ import type { StateMachine } from "../kv/mod.ts";
 import { ByteWriter } from "../lib/byte_writer.ts";
 import { writeCompact } from "../wire/mod.ts";
 import type { Millis } from "../raft/mod.ts";
-import type { WriteOutcome } from "./outcomes.ts";
+import type { Propose } from "../replica/mod.ts";
 import type { PageHolds } from "./page_holds.ts";
-import type { WriteRequest } from "./service.ts";
-
-/** Queues commands like those of a client. */
-export type Propose = (request: WriteRequest, done: (outcome: WriteOutcome) => void) => void;
 
 export class Housekeeping {
   private readonly machine: StateMachine;

@@ -13,7 +13,7 @@ import { DeadlineHeap, type Due } from "../lib/deadline_heap.ts";
 import type { LeaseClock, LeaseListener, LeaseTime, StateMachine } from "../kv/mod.ts";
 import type { Millis } from "../raft/mod.ts";
 import { type LeaseCheckpoint, writeLease } from "../wire/mod.ts";
-import type { Propose } from "./housekeeping.ts";
+import type { Propose } from "../replica/mod.ts";
 
 /** How long after a renewal or checkpoint the next checkpoint is: half of the time to live, at most this. Milliseconds. */
 const checkpointIntervalMsMax = 5 * 60_000;

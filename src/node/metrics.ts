@@ -3,7 +3,7 @@ import type { StateMachine, StoreMemory } from "../kv/mod.ts";
 import type { Durations } from "../lib/duration_histogram.ts";
 import type { NodeId, RaftState } from "../raft/mod.ts";
 import type { Transport } from "../transport/mod.ts";
-import type { GroupLoad, GroupMetrics } from "./group_metrics.ts";
+import type { GroupMetrics } from "../replica/mod.ts";
 
 export interface NodeMetrics {
   readonly counted: Pick<GroupMetrics, "leaderChanges" | "failedWrites" | "reads" | "commits" | "applies">;
@@ -14,6 +14,13 @@ export interface NodeMetrics {
   readonly memory: StoreMemory & { readonly log: number };
   /** For each other node. */
   readonly peers: readonly PeerLoad[];
+}
+
+/** How much a group has to do and to keep in mind. */
+export interface GroupLoad {
+  /** Commands of clients that wait to be committed and applied. */
+  readonly pendingWrites: number;
+  readonly leases: number;
 }
 
 export interface PeerLoad {

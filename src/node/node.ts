@@ -1,6 +1,6 @@
 /**
- * The driver: the only place where the core meets disk, network and clock. Hands what it is asked for to the group that it is about,
- * and to the turn in which that is carried out. Everything is a callback in order, so that the same code runs in a simulator.
+ * A node of the key-value store: runs the driver with one group per space and routes each request to its group.
+ * Everything is a callback in order, so that the same code runs in a simulator.
  */
 import type { Rules } from "../auth/rules.ts";
 import type { EventLog } from "../events/mod.ts";
@@ -9,21 +9,29 @@ import { Durations } from "../lib/duration_histogram.ts";
 import type { Spaces } from "../kv/mod.ts";
 import type { GroupId, Membership, NodeId, RaftState, Server } from "../raft/mod.ts";
 import type { Transport } from "../transport/mod.ts";
-import type { Clock } from "./clock.ts";
-import type { Group } from "./group.ts";
+import {
+  addressBook,
+  assertLimits,
+  type Clock,
+  type Consistency,
+  type Group,
+  type MembershipOutcome,
+  type MembershipRequest,
+  type ReadRequest,
+  type TransferOutcome,
+  Turns,
+  type WriteOutcome,
+  type WriteRequest,
+} from "../replica/mod.ts";
 import { groupZero, HostedGroups } from "./hosted_groups.ts";
 import type { NodeConfig } from "./config.ts";
-import { assertLimits } from "./options.ts";
-import { addressBook, type MembershipOutcome, type MembershipRequest } from "./membership.ts";
-import type { TransferOutcome, WriteOutcome } from "./outcomes.ts";
-import type { ReadRequest } from "./read_queue.ts";
 import type { NodePorts } from "./ports.ts";
 import { Pulses } from "./node_heartbeats.ts";
-import type { Consistency, GroupView, NodeService, OpenImage, WriteRequest } from "./service.ts";
+import type { GroupView, NodeService, OpenImage } from "./service.ts";
 import { type NodeMetrics, nodeMetrics } from "./metrics.ts";
 import { SpaceKeeper } from "./space_keeper.ts";
 import { type NodeStatus, nodeStatus } from "./status.ts";
-import { Turns } from "./turns.ts";
+import type { StoreMachine } from "./store_machine.ts";
 
 export class Node implements NodeService {
   readonly id: NodeId;
@@ -123,15 +131,29 @@ export class Node implements NodeService {
   }
 
   view(group: GroupId): GroupView {
-    return this.groupOf(group).view;
+    const { raft, machine, ready } = this.groupOf(group);
+    const { role, term, leader, isRemoved } = raft.view;
+    const { store } = machine;
+    return {
+      role: role.kind,
+      term,
+      leader,
+      revision: store.revision,
+      appliedIndex: store.appliedIndex,
+      isApplying: store.isApplying,
+      ready,
+      removed: isRemoved,
+      level: store.level,
+      bytes: store.memory.data,
+    };
   }
 
   growthBy(group: GroupId, commands: Uint8Array): number {
-    return this.groupOf(group).machine.growthBy(commands);
+    return this.groupOf(group).machine.store.growthBy(commands);
   }
 
   get spaces(): Spaces {
-    return this.groups.zero.group.machine.spaces;
+    return this.groups.zero.group.machine.store.spaces;
   }
 
   hosts(group: GroupId): boolean {
@@ -160,7 +182,7 @@ export class Node implements NodeService {
   }
 
   rules(group: GroupId): Rules {
-    return this.groupOf(group).machine.rules;
+    return this.groupOf(group).machine.store.rules;
   }
 
   status(group: GroupId): NodeStatus {
@@ -179,13 +201,13 @@ export class Node implements NodeService {
   }
 
   metrics(group: GroupId): NodeMetrics {
-    const { metrics, load, machine, raft } = this.groupOf(group);
+    const { metrics, pendingWrites, machine, raft } = this.groupOf(group);
     const peers = this.servers.flatMap(({ id }) => (id === this.id ? [] : [id]));
     return nodeMetrics({
       counted: metrics,
       syncs: this.syncs,
-      load,
-      machine,
+      load: { pendingWrites, leases: machine.leases.size },
+      machine: machine.store,
       raft: raft.view,
       peers,
       transport: this.transport,
@@ -227,7 +249,9 @@ export class Node implements NodeService {
   }
 
   openImage(group: GroupId): OpenImage | null {
-    return this.groupOf(group).openImage();
+    const meta = this.groupOf(group).snapshotMeta();
+    const { store } = this.groupOf(group).machine;
+    return meta === null ? null : { meta, revision: store.revision, keys: store.keyCount, image: store.image() };
   }
 
   onChange(listener: (group: GroupId) => void): () => void {
@@ -236,13 +260,13 @@ export class Node implements NodeService {
   }
 
   onRevision(group: GroupId, listener: () => void): () => void {
-    const { revisionListeners } = this.groups.of(group);
+    const { revisionListeners } = this.groupOf(group).machine;
     revisionListeners.add(listener);
     return () => void revisionListeners.delete(listener);
   }
 
   onPage(group: GroupId, listener: (revision: number) => void): () => void {
-    const { pageListeners } = this.groups.of(group);
+    const { pageListeners } = this.groupOf(group).machine;
     pageListeners.add(listener);
     return () => void pageListeners.delete(listener);
   }
@@ -286,7 +310,7 @@ export class Node implements NodeService {
     }
   }
 
-  private groupOf(group: GroupId): Group {
+  private groupOf(group: GroupId): Group<StoreMachine> {
     return this.groups.of(group).group;
   }
 

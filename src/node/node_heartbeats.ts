@@ -3,7 +3,7 @@
  * begin anew. Only clusters with more spaces than `default` have it.
  */
 import type { DirectoryNumber, Message, Millis, NodeId, Pulse } from "../raft/mod.ts";
-import type { Clock } from "./clock.ts";
+import type { Clock } from "../replica/mod.ts";
 
 export interface PulsesPorts {
   readonly self: NodeId;

@@ -1,21 +1,9 @@
-/** What a node works on: disk, network, clock and chance, real or simulated. */
-import type { Logger } from "../lib/logger.ts";
-import type { Random } from "../lib/random.ts";
+/** The dependencies of a node of the store. */
 import type { StateMachine } from "../kv/mod.ts";
 import type { GroupId } from "../raft/mod.ts";
-import type { SnapshotStore, Storage } from "../storage/mod.ts";
-import type { Transport } from "../transport/mod.ts";
-import type { Clock } from "./clock.ts";
+import type { ReplicaPorts } from "../replica/mod.ts";
 
-export interface NodePorts {
-  readonly storage: Storage;
-  readonly snapshots: SnapshotStore;
-  readonly transport: Transport;
-  readonly clock: Clock;
-  readonly random: Random;
-  readonly logger: Logger;
-  /** The time of day, in milliseconds since 1970, for the events that this node tells of; without it they have that of the clock. */
-  readonly timeOfDay?: () => number;
+export interface NodePorts extends ReplicaPorts {
   /** Makes the empty state machine of a group. */
   readonly newMachine: (group: GroupId) => StateMachine;
 }

@@ -4,28 +4,17 @@ import type { GroupId, Index, NodeId, Role, Server, Term } from "../raft/mod.ts"
 import type { Rules } from "../auth/rules.ts";
 import type { ImageSource, Spaces } from "../kv/mod.ts";
 import type { SnapshotMeta } from "../storage/snapshots.ts";
-import type { MembershipOutcome, MembershipRequest } from "./membership.ts";
-import type { ReadOutcome, TransferOutcome, WriteOutcome } from "./outcomes.ts";
+import type {
+  Consistency,
+  MembershipOutcome,
+  MembershipRequest,
+  ReadOutcome,
+  TransferOutcome,
+  WriteOutcome,
+  WriteRequest,
+} from "../replica/mod.ts";
 import type { NodeMetrics } from "./metrics.ts";
 import type { NodeStatus } from "./status.ts";
-
-/**
- * - `linearizable`: at an index that the leader confirmed after the read arrived.
- * - `lease`: the same without a confirmation, as long as the leader holds a lease; linearizable while clock drift stays within its bound (src/raft/lease.ts).
- * - `stale`: what this node has applied.
- */
-export type Consistency = "linearizable" | "lease" | "stale";
-
-export interface WriteRequest {
-  /** As wire/command_codec has them, already validated. */
-  readonly commands: Uint8Array;
-  /** How many they are. */
-  readonly count: number;
-  /** Whether the node may keep `commands`, and write to the bytes before them in their buffer: as many as a payload has there at most. */
-  readonly owned?: boolean;
-  /** The {@link Rules.stamp} of the rules by which they were checked; 0, or left out: they were not. */
-  readonly stamp?: number;
-}
 
 export interface NodeService {
   readonly id: NodeId;
@@ -51,7 +40,7 @@ export interface NodeService {
   metrics(group: GroupId): NodeMetrics;
   /**
    * Proposes commands as one unit: all of them land in one entry, in order. The bytes are copied before the call
-   * returns, unless they are `owned`.
+   * returns, unless they are `owned`. `stamp` is the {@link Rules.stamp} under which they were authorized.
    */
   write(group: GroupId, request: WriteRequest, done: (outcome: WriteOutcome) => void): void;
   /** Answers `count` queries (wire/rpc_codec, already validated) at one index. The bytes must not change until `done`. */

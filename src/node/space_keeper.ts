@@ -8,8 +8,7 @@
 import type { Random } from "../lib/random.ts";
 import type { Spaces } from "../kv/mod.ts";
 import { type GroupId, type Index, type Membership, membersOf, type Millis, type NodeId } from "../raft/mod.ts";
-import type { Clock } from "./clock.ts";
-import type { HostedGroup } from "./hosted_group.ts";
+import type { Clock, HostedGroup } from "../replica/mod.ts";
 import { groupZero, type HostedGroups } from "./hosted_groups.ts";
 import { nextMembers } from "./space_members.ts";
 
@@ -93,7 +92,7 @@ export class SpaceKeeper {
     const { groups } = this.ports;
     const { isRemoved, committedMembership: cluster } = groups.zero.group.raft.view;
     if (isRemoved) return this.leave(now);
-    const { spaces } = groups.zero.group.machine;
+    const { spaces } = groups.zero.group.machine.store;
     const looked = spaces === this.directory && cluster === this.cluster ? this.stirred : new Set(groups.all);
     this.stirred = new Set();
     this.directory = spaces;

@@ -1,178 +1,29 @@
-/** What a node says about itself, as `GET /api/status` answers it. Field names are a contract. */
-import { assert } from "../lib/assert.ts";
-import type { StateMachine } from "../kv/mod.ts";
-import type { GroupId, Millis, NodeId, RaftState, Role, Server } from "../raft/mod.ts";
-import type { TransportCounters } from "../transport/mod.ts";
+/** The status of a node of the store, as `GET /v1/status` returns it. Field names are a contract. */
+import { replicaStatus, type ReplicaStatus, type StatusSources } from "../replica/mod.ts";
 import { levelKnown } from "../wire/mod.ts";
 import type { NodeConfig } from "./config.ts";
-import type { GroupMetrics } from "./group_metrics.ts";
+import type { StoreMachine } from "./store_machine.ts";
 
-const termsShown = 8;
-
-export interface NodeStatus {
-  /** 32 hexadecimal digits. */
-  readonly cluster_id: string;
-  readonly cluster: string;
-  readonly node_id: NodeId;
-  /** How often this data directory was opened. */
-  readonly boot: number;
-  readonly version: string;
-  readonly pid: number;
-  readonly uptime_ms: number;
-  readonly group: number;
-  readonly role: Role;
-  readonly term: number;
-  readonly vote: NodeId | null;
-  readonly leader: NodeId | null;
-  readonly commit_index: number;
-  readonly applied_index: number;
-  readonly first_index: number;
-  readonly last_index: number;
-  /** Where the last terms of the log begin: eight at most, none in an empty log. */
-  readonly terms: readonly { readonly index: number; readonly term: number }[];
-  readonly snapshot_index: number;
-  readonly revision: number;
+export interface NodeStatus extends ReplicaStatus {
   readonly key_count: number;
   readonly state_hash: string;
-  readonly members: {
-    readonly voters: readonly NodeId[];
-    readonly outgoing: readonly NodeId[];
-    readonly learners: readonly NodeId[];
-    /** Outgoing voters that become learners at the end of the change. */
-    readonly learners_next: readonly NodeId[];
-    /** Ids that have left for good. */
-    readonly retired: readonly NodeId[];
-  };
-  /** Whether this node has left the cluster for good, as far as it knows. */
-  readonly removed: boolean;
-  /** Which entry of the leader this node cannot take, and why: a newer proa has made it. Null if there is none. */
-  readonly unreadable: string | null;
   /** What this build can read, and what the cluster has agreed to write: see src/wire/level.ts. */
   readonly level: { readonly known: number; readonly agreed: number };
-  /** Whether the replicate port believes everybody who reaches it from another machine: see docs/operating/transports.md. */
-  readonly accepts_strangers: boolean;
-  readonly servers: readonly Server[];
   /** Where this node serves the API of etcd, as `host:port`; null: nowhere. */
   readonly etcd: string | null;
-  /** On the leader: how far each other node has come. Empty elsewhere. */
-  readonly peers: readonly PeerStatus[];
-  /** What this node has done since it started. */
-  readonly load: LoadStatus;
-  readonly transport: { readonly kind: string; readonly key: string | null } & Readonly<TransportCounters>;
 }
 
-export interface LoadStatus {
-  /** Keys, ranges and histories that were read from its store. */
-  readonly reads: number;
-  /**
-   * Entries that it committed as the leader, by the time from the proposal until a majority had them on disk: how many took up to
-   * 0.125 ms, 0.25 ms and so on, each bound twice the one before, up to 8,192 ms; and last, how many there are.
-   */
-  readonly commits: readonly number[];
-}
-
-export interface PeerStatus {
-  readonly id: NodeId;
-  readonly match: number;
-  readonly next: number;
-  /** Entries that the leader has and the peer is not known to store. */
-  readonly lag: number;
-  /** Milliseconds of the latest heartbeat round trip; null before the first. */
-  readonly rtt_ms: number | null;
-  /**
-   * `reverted`: its disk lost what it had acknowledged; `refused`: it speaks from another data directory than the one that
-   * it is known by: in neither is it counted any more. `unreadable`: it runs a program that is too old for the next entry.
-   */
-  readonly state: "probe" | "replicate" | "snapshot" | "reverted" | "refused" | "unreadable";
-  /** Whether it answered within the last election timeout. */
-  readonly active: boolean;
-}
-
-/** Puts the status together: reads everything, changes nothing. */
-export function nodeStatus(node: {
-  readonly options: NodeConfig;
-  readonly group: GroupId;
-  readonly boot: number;
-  readonly uptimeMs: Millis;
-  readonly now: Millis;
-  readonly raft: Readonly<RaftState>;
-  readonly machine: StateMachine;
-  readonly servers: readonly Server[];
-  readonly counters: Readonly<TransportCounters>;
-  readonly counted: Pick<GroupMetrics, "reads" | "commits">;
-}): NodeStatus {
-  const { options, raft, machine, counted } = node;
-  const { log, membership } = raft;
+/** Adds the store's fields to the driver's status. */
+export function nodeStatus(
+  node: StatusSources & { readonly options: NodeConfig; readonly machine: StoreMachine },
+): NodeStatus {
+  const { options } = node;
+  const { store } = node.machine;
   return {
-    cluster_id: options.clusterId,
-    cluster: options.cluster,
-    node_id: options.id,
-    boot: node.boot,
-    version: options.version,
-    pid: options.pid,
-    uptime_ms: Math.round(node.uptimeMs),
-    group: node.group,
-    role: raft.role.kind,
-    term: raft.term,
-    vote: raft.vote,
-    leader: raft.leader,
-    commit_index: log.commitIndex,
-    applied_index: machine.appliedIndex,
-    first_index: log.firstIndex,
-    last_index: log.lastIndex,
-    terms: log.newestTerms(termsShown),
-    snapshot_index: raft.snapshot?.index ?? 0,
-    revision: machine.revision,
-    key_count: machine.keyCount,
-    state_hash: machine.stateHash(),
-    members: {
-      voters: membership.voters,
-      outgoing: membership.outgoing,
-      learners: membership.learners,
-      learners_next: membership.learnersNext,
-      retired: membership.retired,
-    },
-    removed: raft.isRemoved,
-    unreadable: raft.unreadable === null ? null : `entry ${raft.unreadable.index}: ${raft.unreadable.reason}`,
-    level: { known: levelKnown, agreed: machine.level },
-    accepts_strangers: options.acceptsStrangers?.() ?? false,
-    servers: node.servers,
+    ...replicaStatus(node),
+    key_count: store.keyCount,
+    state_hash: store.stateHash(),
+    level: { known: levelKnown, agreed: store.level },
     etcd: options.etcd ?? null,
-    peers: peers(raft, node.now),
-    load: { reads: counted.reads, commits: counted.commits.cumulative() },
-    transport: { kind: options.transportKind, key: options.clusterKey, ...node.counters },
   };
-}
-
-function peers(raft: Readonly<RaftState>, now: Millis): readonly PeerStatus[] {
-  const { role, log, silenceMs, rests } = raft;
-  if (role.kind !== "leader") return [];
-  return [...role.progress].map(([id, progress]) => {
-    assert(progress.matchIndex <= log.lastIndex, "a follower matches beyond the leader's log");
-    return {
-      id,
-      match: progress.matchIndex,
-      next: progress.nextIndex,
-      lag: log.lastIndex - progress.matchIndex,
-      rtt_ms: progress.rttMs === null ? null : Math.round(progress.rttMs * 100) / 100,
-      state: stateOf(progress),
-      active: rests ? !progress.isLost : now - progress.contactAt < silenceMs,
-    };
-  });
-}
-
-function stateOf({
-  isRefused,
-  hasReverted,
-  cannotRead,
-  state,
-}: {
-  readonly isRefused: boolean;
-  readonly hasReverted: boolean;
-  readonly cannotRead: boolean;
-  readonly state: PeerStatus["state"];
-}): PeerStatus["state"] {
-  if (isRefused) return "refused";
-  if (hasReverted) return "reverted";
-  return cannotRead ? "unreadable" : state;
 }

@@ -1,6 +1,7 @@
 import { describe, expect, test } from "bun:test";
-import { BatchDelay } from "../../src/node/batch_delay.ts";
-import { Batcher } from "../../src/node/batcher.ts";
+import { BatchDelay } from "../../src/replica/batch_delay.ts";
+import { storeFormat } from "../../src/node/store_machine.ts";
+import { Batcher } from "../../src/replica/batcher.ts";
 import { defaultLimits } from "../../src/node/options.ts";
 
 const limits = {
@@ -13,7 +14,7 @@ const limits = {
 
 /** One request. */
 function batcherWith(bytes: number): Batcher {
-  const batcher = new Batcher(1000);
+  const batcher = new Batcher(1000, storeFormat);
   if (bytes > 0) arrive(batcher, bytes);
   return batcher;
 }

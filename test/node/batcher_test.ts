@@ -1,6 +1,7 @@
 /** Batches: what is copied, what is taken over where it lies, and that all of it stays in order. */
 import { expect, test } from "bun:test";
-import { Batcher } from "../../src/node/batcher.ts";
+import { storeFormat } from "../../src/node/store_machine.ts";
+import { Batcher } from "../../src/replica/batcher.ts";
 import { payloadVersion } from "../../src/wire/mod.ts";
 
 const large = 20_000;
@@ -22,7 +23,7 @@ function payloadsOf(batcher: Batcher): Uint8Array[] {
 }
 
 test("few commands are copied one after the other, and their bytes are free at once", () => {
-  const batcher = new Batcher(1024 * 1024);
+  const batcher = new Batcher(1024 * 1024, storeFormat);
   const commands = inFrame(1, 3);
   batcher.add({ commands, count: 1, owned: true }, part);
   batcher.add({ commands: inFrame(2, 2), count: 1 }, part);
@@ -31,7 +32,7 @@ test("few commands are copied one after the other, and their bytes are free at o
 });
 
 test("many commands that are owned become a payload where they lie, in their order", () => {
-  const batcher = new Batcher(1024 * 1024);
+  const batcher = new Batcher(1024 * 1024, storeFormat);
   const commands = inFrame(2, large);
   batcher.add({ commands: inFrame(1, 3), count: 1, owned: true }, part);
   batcher.add({ commands, count: 1, owned: true }, part);
@@ -43,7 +44,7 @@ test("many commands that are owned become a payload where they lie, in their ord
 });
 
 test("many commands that are not owned are copied, and nothing before them is touched", () => {
-  const batcher = new Batcher(1024 * 1024);
+  const batcher = new Batcher(1024 * 1024, storeFormat);
   const commands = inFrame(2, large);
   batcher.add({ commands, count: 1 }, part);
   commands.fill(9);

@@ -19,8 +19,9 @@ const reaches: Readonly<Record<string, Reach>> = {
   raft: { uses: ["lib"], types: ["events"], builtins: [] },
   wire: { uses: ["lib"], types: ["raft"], builtins: [] },
   auth: { uses: ["lib", "wire"], types: [], builtins: ["node:crypto", "node:fs"] },
-  kv: { uses: ["auth", "lib", "wire"], types: ["raft"], builtins: [] },
-  node: { uses: ["events", "raft", "wire", "kv", "lib"], types: ["auth", ...ports], builtins: [] },
+  kv: { uses: ["auth", "lib", "wire"], types: ["raft", "replica"], builtins: [] },
+  replica: { uses: ["events", "raft", "lib"], types: ["storage", "transport"], builtins: [] },
+  node: { uses: ["replica", "events", "raft", "wire", "kv", "lib"], types: ["auth", ...ports], builtins: [] },
   storage: { uses: ["lib"], types: ["raft"], builtins: ["node:fs", "node:path", "node:crypto", "node:worker_threads"] },
   transport: {
     uses: ["lib", "wire"],
@@ -68,7 +69,12 @@ const exceptions: readonly { readonly from: RegExp; readonly to: RegExp; readonl
     to: /^src\/runtime\/fetch_once\.ts$/,
     because: "Deno's fetch sends a request twice",
   },
-  { from: /^src\/node\//, to: /^src\/storage\/snapshots\.ts$/, because: "a snapshot's name is part of the port" },
+  { from: /^src\/replica\//, to: /^src\/wire\/membership_codec\.ts$/, because: "configurations are log entries" },
+  {
+    from: /^src\/(node|replica)\//,
+    to: /^src\/storage\/snapshots\.ts$/,
+    because: "a snapshot's name is part of the port",
+  },
   {
     from: /^src\/service\/cluster\/snapshot_streams\.ts$/,
     to: /^src\/storage\/saved_snapshot\.ts$/,

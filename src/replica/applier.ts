@@ -2,13 +2,11 @@
 import { release } from "../lib/release.ts";
 import { RingQueue } from "../lib/ring_queue.ts";
 import type { ByteWriter } from "../lib/byte_writer.ts";
-import type { StateMachine } from "../kv/mod.ts";
+import type { Machine } from "./machine.ts";
 import type { Entry } from "../raft/mod.ts";
 
 export interface ApplierPorts {
-  readonly machine: StateMachine;
-  /** Keys that one turn touches: see {@link NodeLimits.applyKeysMax}. */
-  readonly keysMax: number;
+  readonly machine: Machine;
   /** Takes the results of `entry`; null where no client waits for them. Called once for each entry. */
   readonly resultsFor: (entry: Entry) => ByteWriter | null;
   /** Called once `entry` is applied as a whole. */
@@ -35,11 +33,11 @@ export class Applier {
 
   /** Applies what is there, up to the end of a slice. */
   run(): void {
-    const { machine, keysMax, resultsFor, onApplied } = this.ports;
+    const { machine, resultsFor, onApplied } = this.ports;
     for (let first = this.queue.peek(); first !== undefined; first = this.queue.peek()) {
       const { entry, isCopy } = first;
       if (!machine.isApplying) this.results = resultsFor(entry);
-      if (!machine.applySlice(entry, this.results, keysMax)) return;
+      if (!machine.apply(entry, this.results)) return;
       this.queue.shift();
       onApplied(entry);
       // A long log that is applied after a start would else lie in memory until the collector comes by.

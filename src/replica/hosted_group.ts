@@ -10,13 +10,14 @@ import type { Storage } from "../storage/mod.ts";
 import type { Transport } from "../transport/mod.ts";
 import type { Clock } from "./clock.ts";
 import type { Group } from "./group.ts";
+import type { Machine } from "./machine.ts";
 
 /** How long a commit may wait to be noted, in milliseconds. */
 const notePauseMs = 10;
 
-export interface HostedGroupPorts {
+export interface HostedGroupPorts<M extends Machine> {
   readonly id: GroupId;
-  readonly group: Group;
+  readonly group: Group<M>;
   readonly events: EventLog;
   readonly storage: Storage;
   readonly transport: Transport;
@@ -25,31 +26,27 @@ export interface HostedGroupPorts {
   readonly onMembership: () => void;
 }
 
-export class HostedGroup implements Due {
+export class HostedGroup<M extends Machine = Machine> implements Due {
   due: Millis = Infinity;
   place = -1;
   readonly id: GroupId;
-  readonly group: Group;
+  readonly group: Group<M>;
   readonly events: EventLog;
   /** Whether the next turn looks after it. */
   isListed = false;
   /** Whether this node has let go of it. */
   isGone = false;
-  readonly revisionListeners = new Set<() => void>();
-  readonly pageListeners = new Set<(revision: number) => void>();
   /** Writes that storage confirmed and the core does not know of yet. */
   private readonly confirmed = new RingQueue<number>();
   /** Messages that leave once the write `seq` of this group is durable. */
   private readonly promised = new RingQueue<{ readonly seq: number; readonly messages: readonly Message[] }>();
   /** The configuration when the ports were last told. */
   private membership: Membership;
-  /** The revision when the listeners were last called. */
-  private revision = 0;
   /** The newest entry that storage was asked to note as committed. */
   private notedIndex = 0;
   private noteIsDue = false;
 
-  constructor(private readonly ports: HostedGroupPorts) {
+  constructor(private readonly ports: HostedGroupPorts<M>) {
     this.id = ports.id;
     this.group = ports.group;
     this.events = ports.events;
@@ -121,13 +118,6 @@ export class HostedGroup implements Due {
       this.notedIndex = newest.index;
       storage.noteCommitted(this.id, newest);
     });
-  }
-
-  announceRevision(): void {
-    const { revision } = this.group.machine;
-    if (revision === this.revision) return;
-    this.revision = revision;
-    for (const listener of [...this.revisionListeners]) listener();
   }
 
   /** Answers all requests that wait, and takes part in nothing more. */

@@ -1,9 +1,9 @@
 /** Reads that wait: first for an index at which they are linearizable, all that arrive together, then for that index to be applied. */
 import { assert } from "../lib/assert.ts";
 import { RingQueue } from "../lib/ring_queue.ts";
-import type { LongRead } from "../kv/mod.ts";
+import type { QueryContinuation } from "./machine.ts";
 import type { Index, Millis, ReadState } from "../raft/mod.ts";
-import type { NodeLimits } from "./options.ts";
+import type { ReplicaLimits } from "./limits.ts";
 import type { ReadOutcome, RefusalReason } from "./outcomes.ts";
 
 /** One client request: `count` queries back to back. */
@@ -32,15 +32,15 @@ export class ReadQueue {
   private readonly asked = new Map<number, readonly ReadRequest[]>();
   /** Reads whose index is not applied yet, in no special order: there are few, and seldom any. */
   private confirmed: ReadGroup[] = [];
-  /** Reads that passed over many keys, and have more before them. */
-  private readonly begun = new RingQueue<{ readonly request: ReadRequest; readonly begun: LongRead }>();
+  /** Long reads that continue in a later turn. */
+  private readonly begun = new RingQueue<{ readonly request: ReadRequest; readonly begun: QueryContinuation }>();
   private token = 0;
   /** All that wait, and the bytes of their queries. */
   private count = 0;
   private bytes = 0;
 
   /** Whether more would only wait longer. */
-  isFull({ waitingReadsMax, waitingReadBytesMax }: NodeLimits): boolean {
+  isFull({ waitingReadsMax, waitingReadBytesMax }: ReplicaLimits): boolean {
     return this.count >= waitingReadsMax || this.bytes >= waitingReadBytesMax;
   }
 
@@ -54,7 +54,7 @@ export class ReadQueue {
    * time a turn finds some, and confirming each handful costs every node a message and a turn. Where the last
    * index was for few, none waits.
    */
-  waitsForMore(now: Millis, { readsDelayedMin, readDelayMs }: NodeLimits): boolean {
+  waitsForMore(now: Millis, { readsDelayedMin, readDelayMs }: ReplicaLimits): boolean {
     const { length } = this.arrived;
     if (this.arrivedSeen === 0) this.arrivedFrom = now;
     if (length <= this.arrivedSeen || this.askedLast < readsDelayedMin) return false;
@@ -119,12 +119,12 @@ export class ReadQueue {
   }
 
   /** Takes in a read that is answered in part: {@link takeBegun} gives them back one by one. */
-  addBegun(request: ReadRequest, begun: LongRead): void {
+  addBegun(request: ReadRequest, begun: QueryContinuation): void {
     this.begun.push({ request, begun });
     this.remember(request);
   }
 
-  takeBegun(): { readonly request: ReadRequest; readonly begun: LongRead } | null {
+  takeBegun(): { readonly request: ReadRequest; readonly begun: QueryContinuation } | null {
     const first = this.begun.shift();
     if (first === undefined) return null;
     this.forget([first.request]);

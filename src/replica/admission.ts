@@ -4,7 +4,7 @@
  * at once, and what it admits is done soon.
  */
 import type { Millis } from "../raft/mod.ts";
-import type { NodeLimits } from "./options.ts";
+import type { ReplicaLimits } from "./limits.ts";
 
 /** What one request brings. */
 export interface Burden {
@@ -24,7 +24,7 @@ export class Admission {
   /** When the bound was lowered last: requests that came before say nothing about the new one. */
   private loweredAt: Millis = -Infinity;
 
-  constructor(private readonly limits: Pick<NodeLimits, "waitingBytesMax" | "waitingWritesMax" | "waitGoalMs">) {
+  constructor(private readonly limits: Pick<ReplicaLimits, "waitingBytesMax" | "waitingWritesMax" | "waitGoalMs">) {
     this.boundBytes = Math.min(boundBytesFirst, limits.waitingBytesMax);
   }
 

@@ -6,7 +6,7 @@ import { assert } from "../lib/assert.ts";
 import { CorruptError } from "../lib/errors.ts";
 import type { Logger } from "../lib/logger.ts";
 import type { Random } from "../lib/random.ts";
-import type { ImageSink, ImageSource, StateMachine } from "../kv/mod.ts";
+import type { ImageSink, ImageSource, Machine } from "./machine.ts";
 import type {
   ChunkOrder,
   Entry,
@@ -19,13 +19,13 @@ import type {
   SnapshotInfo,
 } from "../raft/mod.ts";
 import { snapshotName, type SnapshotMeta, type SnapshotStore, type SnapshotWriter } from "../storage/snapshots.ts";
-import type { NodeLimits } from "./options.ts";
+import type { ReplicaLimits } from "./limits.ts";
 import { SnapshotReaders } from "./snapshot_readers.ts";
 import { type Stretch, Trail } from "./trail.ts";
 
 export interface SnapshotterPorts {
   readonly store: SnapshotStore;
-  readonly machine: StateMachine;
+  readonly machine: Machine;
   readonly random: Random;
   readonly logger: Logger;
 }
@@ -80,7 +80,7 @@ export class Snapshotter {
 
   constructor(
     private readonly group: GroupId,
-    private readonly limits: NodeLimits,
+    private readonly limits: ReplicaLimits,
     private readonly ports: SnapshotterPorts,
   ) {
     this.readers = new SnapshotReaders(group, ports.store);
@@ -145,7 +145,7 @@ export class Snapshotter {
     const membership = log.memberships.at(index);
     if (membership.voters.length === 0) return; // it is joining, and the log has no configuration yet
     const meta = { group: this.group, index, term: log.termAt(index), membership };
-    this.taking = { meta, writer: store.create(meta), image: machine.image(), covered: this.sinceSnapshot };
+    this.taking = { meta, writer: store.create(meta), image: machine.snapshot(), covered: this.sinceSnapshot };
     this.ports.logger.log("info", "snapshot begins", { index, term: meta.term });
   }
 

@@ -187,7 +187,7 @@ export class Turns {
     group.goOnReading();
     if (group.snapshotter.work(group.raft) || group.isApplying) this.wake(hosted);
     hosted.noteCommitted();
-    hosted.announceRevision();
+    group.machine.onTurnEnd?.();
     events.settle(group.raft.view.term);
     if (hosted.place !== -1) this.deadlines.move(hosted, group.deadline);
   }

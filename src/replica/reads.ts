@@ -1,19 +1,15 @@
 /** The reads of one group: finds the index at which each may be answered, and answers it once that is applied. */
 import { ByteWriter } from "../lib/byte_writer.ts";
-import type { LeaseClock, LongRead, StateMachine } from "../kv/mod.ts";
+import type { QueryContinuation, Machine } from "./machine.ts";
 import type { Index, Millis, Raft, ReadState } from "../raft/mod.ts";
-import type { NodeLimits } from "./options.ts";
+import type { ReplicaLimits } from "./limits.ts";
 import { ReadQueue, type ReadRequest } from "./read_queue.ts";
 import { refuse, refuseAsNonLeader } from "./refusals.ts";
-import type { Consistency } from "./service.ts";
+import type { Consistency } from "./requests.ts";
 
 export interface ReadsPorts {
   readonly raft: Raft;
-  readonly machine: StateMachine;
-  /** Knows what is left of each lease; null where this node does not. */
-  readonly leaseClock: () => LeaseClock | null;
-  /** Called for each page of a listing that others follow, with its revision. */
-  readonly onPage: (revision: number) => void;
+  readonly machine: Machine;
   /** Called with the number of queries of each request that was answered. */
   readonly onAnswered: (count: number) => void;
   /** Called when there is something to do in a next turn that no request brought. */
@@ -26,7 +22,7 @@ export class Reads {
   private readonly committedAtStart: Index;
 
   constructor(
-    private readonly limits: NodeLimits,
+    private readonly limits: ReplicaLimits,
     private readonly ports: ReadsPorts,
   ) {
     this.committedAtStart = ports.raft.view.log.commitIndex;
@@ -44,24 +40,17 @@ export class Reads {
     return this.ports.machine.appliedIndex >= this.committedAtStart;
   }
 
-  /** `begun` is what was found in turns before. */
-  private answer(request: ReadRequest, begun: LongRead | null = null): void {
+  /** `begun` continues a query from an earlier turn. */
+  private answer(request: ReadRequest, begun: QueryContinuation | null = null): void {
     const { answers } = this;
-    const { raft, machine, leaseClock, onPage, onAnswered, wake } = this.ports;
+    const { raft, machine, onAnswered, wake } = this.ports;
     answers.reset();
-    const { answerBytesMax: answersBytesMax, applyKeysMax: keysMax } = this.limits;
-    const end = machine.read(request.queries, answers, {
-      clock: leaseClock(),
-      answersBytesMax,
-      onPage,
-      keysMax,
-      begun,
-    });
+    const end = begun === null ? machine.query(request.queries, answers) : begun(answers);
     switch (end) {
       case "answered":
         onAnswered(request.count);
         return request.done({ kind: "answered", answers: answers.peek(), appliedIndex: machine.appliedIndex });
-      case "needsClock":
+      case "needsLeader":
         return request.done(refuseAsNonLeader(raft.view));
       case "unsettled":
         return this.queue.addConfirmed(request, machine.appliedIndex + 1);
@@ -95,7 +84,7 @@ export class Reads {
     for (const request of this.queue.takeAnswerable(this.ports.machine.appliedIndex)) this.answer(request);
   }
 
-  /** Takes one more step of a read that passes over many keys, if there is one: to be called once in each turn. */
+  /** Takes one more step of a long read, if there is one: to be called once in each turn. */
   goOn(): void {
     const first = this.queue.takeBegun();
     if (first !== null) this.answer(first.request, first.begun);

@@ -7,13 +7,6 @@ import type { Refusal, WriteOutcome } from "./outcomes.ts";
 /** Why a write that this node took in as the leader was not confirmed. */
 export type WriteFailure = Refusal["reason"] | (WriteOutcome & { readonly kind: "unknown" })["reason"];
 
-/** How much a group has to do and to keep in mind. */
-export interface GroupLoad {
-  /** Commands of clients that wait to be committed and applied. */
-  readonly pendingWrites: number;
-  readonly leases: number;
-}
-
 export class GroupMetrics {
   /** How often this node learned of a new leader, or of a new term of the same one. */
   leaderChanges = 0;

@@ -5,26 +5,32 @@ import { Admission } from "./admission.ts";
 import { BatchDelay } from "./batch_delay.ts";
 import { Batcher } from "./batcher.ts";
 import type { GroupMetrics } from "./group_metrics.ts";
-import type { NodeLimits } from "./options.ts";
+import type { ReplicaLimits } from "./limits.ts";
+import type { PayloadFormat } from "./machine.ts";
 import type { WriteOutcome } from "./outcomes.ts";
 import { refuse, refuseAsNonLeader } from "./refusals.ts";
-import type { WriteRequest } from "./service.ts";
+import type { WriteRequest } from "./requests.ts";
 import { Waiters } from "./waiters.ts";
 
 export class Writes {
   private readonly admission: Admission;
   private readonly batcher: Batcher;
   private readonly delay: BatchDelay;
-  private readonly waiters = new Waiters();
+  private readonly waiters: Waiters;
   private readonly results = new ByteWriter(4096);
 
   constructor(
-    limits: NodeLimits,
+    limits: ReplicaLimits,
     private readonly raft: Raft,
-    private readonly ports: { readonly now: () => Millis; readonly metrics: GroupMetrics },
+    private readonly ports: {
+      readonly now: () => Millis;
+      readonly metrics: GroupMetrics;
+      readonly format: PayloadFormat;
+    },
   ) {
     this.admission = new Admission(limits);
-    this.batcher = new Batcher(limits.payloadBytesMax);
+    this.batcher = new Batcher(limits.payloadBytesMax, ports.format);
+    this.waiters = new Waiters(ports.format);
     this.delay = new BatchDelay(limits);
   }
 

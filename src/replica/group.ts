@@ -5,8 +5,8 @@
 import type { EventLog, Happened } from "../events/mod.ts";
 import type { Logger } from "../lib/logger.ts";
 import type { Random } from "../lib/random.ts";
-import type { StateMachine } from "../kv/mod.ts";
-import type { SnapshotStore } from "../storage/mod.ts";
+import type { Machine, MachineContext, PayloadFormat } from "./machine.ts";
+import type { SnapshotMeta, SnapshotStore } from "../storage/mod.ts";
 import {
   type AppendEntries,
   type DirectoryNumber,
@@ -21,13 +21,10 @@ import {
   type Restored,
   type SoftState,
 } from "../raft/mod.ts";
-import { membershipCodec, payloadProblem } from "../wire/mod.ts";
+import { membershipCodec } from "../wire/membership_codec.ts";
 import { Applier } from "./applier.ts";
-import { type GroupLoad, GroupMetrics } from "./group_metrics.ts";
-import { Housekeeping, type Propose } from "./housekeeping.ts";
-import { LeaseKeeper } from "./lease_keeper.ts";
-import { type NodeLimits, quietHeartbeatMsOf } from "./options.ts";
-import { PageHolds } from "./page_holds.ts";
+import { GroupMetrics } from "./group_metrics.ts";
+import { type ReplicaLimits, quietHeartbeatMsOf } from "./limits.ts";
 import type { Refusal, TransferOutcome, WriteOutcome } from "./outcomes.ts";
 import type { MembershipOutcome } from "./membership.ts";
 import { MembershipChanges, type MembershipWish } from "./membership_changes.ts";
@@ -35,7 +32,7 @@ import type { ReadRequest } from "./read_queue.ts";
 import { Reads } from "./reads.ts";
 import { refuse, refuseAsNonLeader } from "./refusals.ts";
 import { Snapshotter } from "./snapshotter.ts";
-import type { Consistency, GroupView, OpenImage, WriteRequest } from "./service.ts";
+import type { Consistency, Propose, WriteRequest } from "./requests.ts";
 import { Transfers } from "./transfers.ts";
 import { Writes } from "./writes.ts";
 
@@ -43,34 +40,31 @@ export interface GroupOptions {
   readonly id: number;
   readonly group: GroupId;
   readonly directory: DirectoryNumber;
-  readonly limits: NodeLimits;
+  readonly limits: ReplicaLimits;
 }
 
-export interface GroupPorts {
+export interface GroupPorts<M extends Machine> {
   readonly restored: Restored;
   readonly log: LogReader;
   readonly snapshots: SnapshotStore;
-  readonly machine: StateMachine;
+  readonly newMachine: (context: MachineContext) => M;
   readonly random: Random;
   /** The clock; never goes back. */
   readonly now: () => Millis;
   readonly logger: Logger;
   readonly events: EventLog;
-  /** Called after each change that {@link GroupView} shows beyond its revision and applied index. */
+  /** Called after each change of role, term, leader or readiness. */
   readonly onChange: () => void;
-  /** Called for each page of a listing that this node answered and others follow, with the revision of those. */
-  readonly onPage: (revision: number) => void;
   /** Called when there is something to do in a next turn that no request brought. */
   readonly wake: () => void;
 }
 
-export class Group {
+export class Group<M extends Machine = Machine> {
   private readonly id: GroupId;
   readonly raft: Raft;
-  readonly machine: StateMachine;
+  readonly machine: M;
   readonly snapshotter: Snapshotter;
   readonly metrics = new GroupMetrics();
-  private readonly limits: NodeLimits;
   private readonly logger: Logger;
   private readonly events: EventLog;
   private readonly onChange: () => void;
@@ -80,30 +74,25 @@ export class Group {
   private readonly transfers: Transfers;
   private readonly changes: MembershipChanges;
   private readonly applier: Applier;
-  private readonly housekeeping: Housekeeping;
-  private readonly leases: LeaseKeeper;
   /** The unreadable entry that was last logged. */
   private unreadableLogged = 0;
   private wasReady = false;
   private wasRemoved = false;
   private stopping = false;
 
-  constructor(options: GroupOptions, ports: GroupPorts, now: Millis) {
+  constructor(options: GroupOptions, ports: GroupPorts<M>, now: Millis) {
     this.id = options.group;
-    this.limits = options.limits;
-    this.machine = ports.machine;
     this.logger = ports.logger;
     this.events = ports.events;
     this.onChange = ports.onChange;
     this.now = ports.now;
-    const { machine, random, logger, restored, wake } = ports;
+    const { random, logger, restored, wake } = ports;
     const propose: Propose = (request, done) => {
-      this.writes.add({ ...request, stamp: machine.rules.stamp }, done); // so that it joins the batch of the others
+      this.writes.add(request, done);
       wake();
     };
-    const holds = new PageHolds(options.limits.pageHoldMs);
-    this.housekeeping = new Housekeeping(machine, { propose, holds });
-    this.leases = new LeaseKeeper(machine, { propose, now: ports.now });
+    const machine = ports.newMachine({ propose, now: ports.now });
+    this.machine = machine;
     this.snapshotter = new Snapshotter(options.group, options.limits, {
       store: ports.snapshots,
       machine,
@@ -111,22 +100,21 @@ export class Group {
       logger,
     });
     const snapshot = this.snapshotter.restore(restored.snapshot);
-    const restAfterMs = options.group === 0 ? Infinity : options.limits.restAfterMs; // that of default is what all others rely on
+    const restAfterMs = options.group === 0 ? Infinity : options.limits.restAfterMs; // other groups depend on group 0
     const quietHeartbeatMs = quietHeartbeatMsOf(options.limits);
     const raftOptions = { ...options.limits, ...options, restAfterMs, quietHeartbeatMs, codec: membershipCodec };
     this.raft = new Raft(raftOptions, restored, ports.log, random, now);
     if (snapshot !== null) this.raft.snapshotRestored(snapshot);
     const { index: lastIndex, term: lastTerm } = this.raft.view.log.last;
     this.tell({ kind: "started", facts: { isNew: restored.boot === 1, lastIndex, lastTerm } });
-    this.writes = new Writes(options.limits, this.raft, { now: ports.now, metrics: this.metrics });
+    this.writes = new Writes(options.limits, this.raft, {
+      now: ports.now,
+      metrics: this.metrics,
+      format: machine.format,
+    });
     this.reads = new Reads(options.limits, {
       raft: this.raft,
       machine,
-      leaseClock: () => (this.leases.isLeading ? this.leases : null),
-      onPage: (revision) => {
-        holds.renew(revision, ports.now());
-        ports.onPage(revision);
-      },
       onAnswered: (count) => {
         this.metrics.reads += count;
       },
@@ -136,7 +124,6 @@ export class Group {
     this.changes = new MembershipChanges(this.raft);
     this.applier = new Applier({
       machine,
-      keysMax: options.limits.applyKeysMax,
       resultsFor: (entry) => this.writes.resultsFor(entry),
       onApplied: (entry) => {
         this.onApplied(entry);
@@ -149,32 +136,15 @@ export class Group {
     this.events.add({ ...happened, term: this.raft.view.term });
   }
 
-  get view(): GroupView {
-    const { role, term, leader } = this.raft.view;
-    const { revision, appliedIndex } = this.machine;
-    return {
-      role: role.kind,
-      term,
-      leader,
-      revision,
-      appliedIndex,
-      isApplying: this.machine.isApplying,
-      ready: this.ready,
-      removed: this.raft.view.isRemoved,
-      level: this.machine.level,
-      bytes: this.machine.memory.data,
-    };
-  }
-
   /** A leader is known and has committed in its term, so that a request would not have to wait for that. */
-  private get ready(): boolean {
+  get ready(): boolean {
     const { leader, log, term } = this.raft.view;
     return leader !== null && log.termAt(log.commitIndex) === term;
   }
 
-  /** What waits and what is kept, for {@link metrics}. */
-  get load(): GroupLoad {
-    return { pendingWrites: this.writes.pending, leases: this.leases.size };
+  /** Client commands that are not yet applied. */
+  get pendingWrites(): number {
+    return this.writes.pending;
   }
 
   /** Queues commands to be proposed at the end of the turn, or refuses them at once. */
@@ -195,7 +165,8 @@ export class Group {
     else this.reads.add(request, consistency);
   }
 
-  openImage(): OpenImage | null {
+  /** Describes a snapshot of the current state; null if none can be taken now. */
+  snapshotMeta(): SnapshotMeta | null {
     const { machine } = this;
     const { log } = this.raft.view;
     if (machine.isApplying) return null;
@@ -203,8 +174,7 @@ export class Group {
     const membership = log.memberships.at(index);
     // It is new, has no configuration yet because it is joining, or is still applying its log.
     if (index === 0 || membership.voters.length === 0 || !this.reads.hasReplayed) return null;
-    const meta = { group: this.id, index, term: log.termAt(index), membership };
-    return { meta, revision: machine.revision, keys: machine.keyCount, image: machine.image() };
+    return { group: this.id, index, term: log.termAt(index), membership };
   }
 
   transferLeader(to: number | null, now: Millis, done: (outcome: TransferOutcome) => void): void {
@@ -222,7 +192,7 @@ export class Group {
 
   /** A message of a peer. */
   step(message: Message, now: Millis): void {
-    this.raft.step(message.kind === "AppendEntries" ? readable(message) : message, now);
+    this.raft.step(message.kind === "AppendEntries" ? readable(message, this.machine.format) : message, now);
     const { unreadable } = this.raft.view;
     if (unreadable === null || unreadable.index === this.unreadableLogged) return;
     this.unreadableLogged = unreadable.index;
@@ -234,8 +204,8 @@ export class Group {
 
   /** When {@link tick} or {@link submit} has something to do next. */
   get deadline(): Millis {
-    const { raft, writes, transfers, changes, leases } = this;
-    return Math.min(raft.deadline, writes.deadline, transfers.deadline, changes.deadline, leases.deadline);
+    const { raft, writes, transfers, changes, machine } = this;
+    return Math.min(raft.deadline, writes.deadline, transfers.deadline, changes.deadline, machine.deadline ?? Infinity);
   }
 
   /** `lateMs` says by how much the last timer of this node came late. */
@@ -246,7 +216,7 @@ export class Group {
     this.writes.tick(now);
     if (now >= this.changes.deadline) this.changes.fail("leadershipLost");
     this.transfers.onTime(now, this.raft.view.leader);
-    this.leases.run(now);
+    this.machine.tick?.(now);
   }
 
   /** Hands what has arrived in this turn to the core, but for what waits for more. `now` is no earlier than its arrival. */
@@ -276,7 +246,7 @@ export class Group {
     this.reads.onApplied();
   }
 
-  /** Takes one more step of a read that passes over many keys, if there is one: to be called once in each turn. */
+  /** Takes one more step of a long read, if there is one: to be called once in each turn. */
   goOnReading(): void {
     this.reads.goOn();
   }
@@ -290,7 +260,8 @@ export class Group {
     this.raft.applied(this.machine.appliedIndex);
     const { appliedIndex: last, revision } = this.machine;
     this.tell({ kind: "applied", facts: { first: appliedIndex + 1, last, revision } });
-    if (!this.stopping && this.raft.view.role.kind === "leader" && this.ready) this.housekeeping.run(this.now());
+    if (!this.stopping && this.raft.view.role.kind === "leader" && this.ready)
+      this.machine.onAppliedAsLeader?.(this.now());
   }
 
   /** Carries out the part of `ready` that concerns this group alone, after its messages and its write were handed over. */
@@ -320,9 +291,8 @@ export class Group {
   private onSoftState(soft: SoftState, now: Millis): void {
     this.logger.log("info", "role", { role: soft.role, term: soft.term, leader: soft.leader });
     this.metrics.onRole(soft);
-    this.leases.onLeadershipChange(soft.role === "leader");
+    this.machine.onLeadershipChange?.(soft.role === "leader", now);
     if (soft.role === "leader") {
-      this.housekeeping.onLeadershipWon(now + this.limits.firstPageHoldMs);
       const inLog = (id: EntryId): boolean => this.raft.view.log.matches(id);
       this.changes.onLeadershipWon(inLog);
       this.writes.onLeadershipWon(inLog);
@@ -358,9 +328,9 @@ export class Group {
 }
 
 /** The batch up to the first entry that this program could not apply: what it cannot apply must not reach its log (rule X4). */
-function readable(message: AppendEntries): AppendEntries {
+function readable(message: AppendEntries, format: PayloadFormat): AppendEntries {
   for (const [position, { kind, payload }] of message.entries.entries()) {
-    const problem = kind === "commands" ? payloadProblem(payload) : null;
+    const problem = kind === "commands" ? format.check(payload) : null;
     if (problem !== null) return { ...message, entries: message.entries.slice(0, position), unreadable: problem };
   }
   return message;

@@ -1,9 +1,9 @@
 /** Collects the commands of a turn into payloads, each of which becomes one log entry: load makes batches bigger, not queues longer. */
 import { ByteWriter } from "../lib/byte_writer.ts";
 import { RingQueue } from "../lib/ring_queue.ts";
-import { payloadHeaderBytes, writePayloadHeader } from "../wire/mod.ts";
+import type { PayloadFormat } from "./machine.ts";
 import type { WriteOutcome } from "./outcomes.ts";
-import type { WriteRequest } from "./service.ts";
+import type { WriteRequest } from "./requests.ts";
 
 /** One client request inside a payload: the next `count` of its commands, and the callback for their results. */
 export interface BatchPart {
@@ -28,11 +28,14 @@ export class Batcher {
   private readonly header = new ByteWriter(16);
   private readonly sealed = new RingQueue<Batch>();
 
-  constructor(private readonly payloadBytesMax: number) {}
+  constructor(
+    private readonly payloadBytesMax: number,
+    private readonly format: PayloadFormat,
+  ) {}
 
   /** Adds commands that must stay together. Few are copied one after the other; many become a payload where they lie. */
   add({ commands, owned, stamp = 0 }: WriteRequest, part: BatchPart): void {
-    if (this.open.length > 0 && stamp !== this.stamp) this.seal(); // the rules have just changed
+    if (this.open.length > 0 && stamp !== this.stamp) this.seal();
     this.stamp = stamp;
     if (owned === true && commands.length >= adoptedBytesMin) this.adopt(commands, part);
     else this.copy(commands, part);
@@ -40,7 +43,7 @@ export class Batcher {
 
   private copy(commands: Uint8Array, part: BatchPart): void {
     if (this.open.length > 0 && this.open.length + commands.length > this.payloadBytesMax) this.seal();
-    if (this.open.length === 0) writePayloadHeader(this.open, this.stamp);
+    if (this.open.length === 0) this.format.writeHeader(this.open, this.stamp);
     this.open.bytes(commands);
     this.parts.push(part);
     if (this.open.length >= this.payloadBytesMax) this.seal();
@@ -86,10 +89,10 @@ export class Batcher {
   /** Makes a payload of the commands and the bytes before them, after all that came earlier. */
   private adopt(commands: Uint8Array, part: BatchPart): void {
     if (this.open.length > 0) this.seal();
-    const headerBytes = payloadHeaderBytes(this.stamp);
+    const headerBytes = this.format.headerBytes(this.stamp);
     const payload = new Uint8Array(commands.buffer, commands.byteOffset - headerBytes, commands.length + headerBytes);
     this.header.reset();
-    writePayloadHeader(this.header, this.stamp);
+    this.format.writeHeader(this.header, this.stamp);
     payload.set(this.header.peek());
     this.sealed.push({ payload, parts: [part] });
   }

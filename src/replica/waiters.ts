@@ -2,7 +2,7 @@
 import { assert } from "../lib/assert.ts";
 import { RingQueue } from "../lib/ring_queue.ts";
 import type { EntryId, Index, Millis, NodeId } from "../raft/mod.ts";
-import { resultsEnd } from "../wire/mod.ts";
+import type { PayloadFormat } from "./machine.ts";
 import type { BatchPart } from "./batcher.ts";
 
 interface Waiter {
@@ -15,6 +15,8 @@ export class Waiters {
   private readonly queue = new RingQueue<Waiter>();
   /** When requests that still wait are answered with an unknown outcome; Infinity while this node leads. */
   deadline: Millis = Infinity;
+
+  constructor(private readonly format: PayloadFormat) {}
 
   add(id: EntryId, parts: readonly BatchPart[]): void {
     const newest = this.queue.length === 0 ? undefined : this.queue.at(this.queue.length - 1);
@@ -41,7 +43,7 @@ export class Waiters {
     }
     let offset = 0;
     for (const part of first.parts) {
-      const end = resultsEnd(results, offset, part.count);
+      const end = this.format.resultsEnd(results, offset, part.count);
       part.done({ kind: "applied", results: results.subarray(offset, end), index: id.index });
       offset = end;
     }

@@ -1,7 +1,7 @@
 /** Decides whether a small batch waits for more commands before it is proposed: an entry costs every node a message and a write, whatever it holds. */
 import type { Millis } from "../raft/mod.ts";
 import type { Batcher, BatchPart } from "./batcher.ts";
-import type { NodeLimits } from "./options.ts";
+import type { ReplicaLimits } from "./limits.ts";
 
 /** So many commands in one request come from as many clients. */
 const gatheredMin = 8;
@@ -34,7 +34,7 @@ export class BatchDelay {
    */
   private areGathered = false;
 
-  constructor(private readonly limits: NodeLimits) {}
+  constructor(private readonly limits: ReplicaLimits) {}
 
   /** An entry with these requests was proposed. */
   onProposed(requests: readonly Pick<BatchPart, "count">[], now: Millis): void {

@@ -1,0 +1,82 @@
+/** The interface between the driver and a replicated state machine. Commands, queries and results are opaque bytes. */
+import type { ByteWriter } from "../lib/byte_writer.ts";
+import type { Entry, Index, Millis } from "../raft/mod.ts";
+import type { Propose } from "./requests.ts";
+
+export interface Machine extends MachineHooks {
+  readonly format: PayloadFormat;
+  /** The last index applied. It changes together with the state (rule P14). */
+  readonly appliedIndex: Index;
+  /** Whether an entry is partly applied. Reads see the state before that entry, and no snapshot starts. */
+  readonly isApplying: boolean;
+  /** A version of the state, reported in events. */
+  readonly revision: number;
+  /**
+   * Applies the next entry deterministically (rule C5) and appends one result per command to `results`, which is null
+   * if no request is waiting. Returns false to be called again with the same entry in the next turn.
+   */
+  apply(entry: Entry, results: ByteWriter | null): boolean;
+  /** Appends the responses to `queries` to `answers`. Does not change the state. */
+  query(queries: Uint8Array, answers: ByteWriter): QueryResult;
+  /** Captures the state at {@link appliedIndex}. Further entries may be applied while the source is read. */
+  snapshot(): ImageSource;
+  /** Starts to replace the state with a snapshot taken at `index`. Nothing changes until {@link ImageSink.finish}. */
+  restore(index: Index): ImageSink;
+}
+
+/** Optional callbacks for a machine that has timers or proposes commands itself. */
+export interface MachineHooks {
+  /** When {@link tick} has work to do. */
+  readonly deadline?: Millis;
+  /** Called in every turn of the group, before commands are proposed. */
+  tick?(now: Millis): void;
+  onLeadershipChange?(isLeader: boolean, now: Millis): void;
+  /** Called after entries were applied on a leader that has committed an entry of its term. */
+  onAppliedAsLeader?(now: Millis): void;
+  onTurnEnd?(): void;
+}
+
+/** What the driver provides to a machine. */
+export interface MachineContext {
+  /** Proposes commands without admission control. Must not be called while the machine is being constructed. */
+  readonly propose: Propose;
+  /** The monotonic clock. Replicated state must not depend on it. */
+  readonly now: () => Millis;
+}
+
+/** The layout of an entry's payload (a header followed by commands) and of its results. */
+export interface PayloadFormat {
+  readonly headerBytes: (stamp: number) => number;
+  readonly writeHeader: (writer: ByteWriter, stamp: number) => void;
+  /** Why this build cannot apply `payload`, or null. Followers keep such entries out of their logs (rule X4). */
+  readonly check: (payload: Uint8Array) => string | null;
+  /** The offset after the `count` results that begin at `start`. */
+  readonly resultsEnd: (results: Uint8Array, start: number, count: number) => number;
+}
+
+/**
+ * Unless the result is `answered`, the driver discards what was written to `answers`.
+ * - `needsLeader`: only the leader can respond.
+ * - `tooLarge`: the response exceeds its limit.
+ * - `unsettled`: the query must be repeated after the entry that is being applied.
+ * - A function: the query continues in a later turn.
+ */
+export type QueryResult = "answered" | "needsLeader" | "tooLarge" | "unsettled" | QueryContinuation;
+
+export type QueryContinuation = (answers: ByteWriter) => QueryResult;
+
+/** Snapshot data as a stream. The bytes do not depend on how the stream is sliced (rule S7). */
+export interface ImageSource {
+  /** The next slice, of 1 to `bytesMax` bytes and valid until the next call; null at the end. */
+  next(bytesMax: number): Uint8Array | null;
+  /** Releases the source. Idempotent, and allowed after the end. */
+  close(): void;
+}
+
+/** Receives snapshot data in slices of any length. A sink may be abandoned without notice. */
+export interface ImageSink {
+  /** Does not retain `slice`. Throws {@link CorruptError} if the data is corrupt. */
+  push(slice: Uint8Array): void;
+  /** Replaces the state atomically. Throws {@link CorruptError} and changes nothing if the data is incomplete. */
+  finish(): void;
+}

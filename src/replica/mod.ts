@@ -1,0 +1,30 @@
+/**
+ * The driver: connects the Raft core and any state machine to disk, network and clock. It works in turns. Each turn
+ * receives messages, advances time, proposes commands and carries out the core's output.
+ *
+ * | topic | file |
+ * |---|---|
+ * | the state machine interface | `machine.ts` |
+ * | dependencies and settings | `ports.ts`, `clock.ts`, `config.ts`, `limits.ts` |
+ * | the event loop, with one disk write for all groups | `turns.ts`, `hosted_group.ts` |
+ * | one group and its requests | `group.ts`, `requests.ts`, `outcomes.ts`, `refusals.ts` |
+ * | writes | `writes.ts`, `admission.ts`, `batcher.ts`, `batch_delay.ts`, `waiters.ts`, `applier.ts` |
+ * | reads | `reads.ts`, `read_queue.ts` |
+ * | membership and leadership transfer | `membership_changes.ts`, `membership.ts`, `transfers.ts` |
+ * | snapshots and log retention | `snapshotter.ts`, `snapshot_readers.ts`, `trail.ts` |
+ * | monitoring | `status.ts`, `group_metrics.ts` |
+ */
+export type { Clock } from "./clock.ts";
+export type { ReplicaConfig } from "./config.ts";
+export { Group } from "./group.ts";
+export type { GroupMetrics } from "./group_metrics.ts";
+export { HostedGroup } from "./hosted_group.ts";
+export { assertLimits, defaultReplicaLimits, type ReplicaLimits } from "./limits.ts";
+export type * from "./machine.ts";
+export { addressBook, type MembershipOutcome, type MembershipRequest } from "./membership.ts";
+export type * from "./outcomes.ts";
+export type { ReplicaPorts } from "./ports.ts";
+export type { ReadRequest } from "./read_queue.ts";
+export type * from "./requests.ts";
+export { type PeerStatus, type ReplicaStatus, replicaStatus, type StatusSources } from "./status.ts";
+export { Turns } from "./turns.ts";

@@ -1,0 +1,23 @@
+/** The requests that a group accepts. */
+import type { WriteOutcome } from "./outcomes.ts";
+
+/**
+ * - `linearizable`: reads at an index that the leader confirmed after the request arrived.
+ * - `lease`: skips the confirmation while the leader holds a lease. Linearizable while clock drift stays within its
+ *   bound (src/raft/lease.ts).
+ * - `stale`: reads what this node has applied.
+ */
+export type Consistency = "linearizable" | "lease" | "stale";
+
+export interface WriteRequest {
+  /** Encoded and validated commands, back to back. */
+  readonly commands: Uint8Array;
+  readonly count: number;
+  /** Whether the driver may keep `commands` and write the payload header into the bytes that precede them. */
+  readonly owned?: boolean;
+  /** A value for the payload header; 0 by default. Requests with different stamps never share an entry. */
+  readonly stamp?: number;
+}
+
+/** Queues commands for the next entry. */
+export type Propose = (request: WriteRequest, done: (outcome: WriteOutcome) => void) => void;
