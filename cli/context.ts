@@ -58,6 +58,10 @@ export interface Globals {
   readonly tls?: TlsPaths | undefined;
   /** `name` or `name:password`; null when none was named. */
   readonly user: string | null;
+  /** The token of the saved context, unless PROA_TOKEN overrides it. */
+  readonly token?: string | undefined;
+  /** The name of the saved context that completed these options. */
+  readonly context?: string;
   /** The space that the command is about; null: `default`, and where the command is about none. */
   readonly space: string | null;
   readonly output: OutputMode;

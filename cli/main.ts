@@ -2,9 +2,9 @@
 import { commands } from "./commands/index.ts";
 import { version } from "./commands/version.ts";
 import { createContext } from "./context.ts";
-import type { Context, Environment } from "./context.ts";
+import type { Environment } from "./context.ts";
 import { resolveGlobals } from "./parser/global_options.ts";
-import type { GlobalInput } from "./parser/global_options.ts";
+import { globalsInContext, usesContext } from "./client/contexts.ts";
 import { errorReport } from "./output/error_report.ts";
 import { fullPath, helpCommand, parseCommandLine } from "./parser/command_line.ts";
 import type { Invocation } from "./parser/command_line.ts";
@@ -65,32 +65,38 @@ interface Surroundings {
 }
 
 async function runInvocation(invocation: Invocation, around: Surroundings): Promise<void> {
-  const contextOf = (globals: GlobalInput, env = around.env): Context =>
-    createContext({ ...around, commands, globals: resolveGlobals(globals, env) });
   switch (invocation.kind) {
     case "run": {
       const { command, input, globals } = invocation;
       const isServed = command.timeLimit === "served";
       if (command.inSpace !== true && globals.space !== undefined) throw aboutNoSpace(command.path);
       const unmeant = { ...(isServed && { PROA_TIMEOUT: "" }), ...(command.inSpace !== true && { PROA_SPACE: "" }) };
-      const context = contextOf(globals, { ...around.env, ...unmeant });
+      const given = resolveGlobals(globals, { ...around.env, ...unmeant });
+      const isInContext = globals.context !== undefined || usesContext(command.path, input.options);
+      const resolved = isInContext ? globalsInContext(given, around.env, globals.context) : given;
+      const space = command.inSpace === true ? resolved.space : null;
+      const context = createContext({ ...around, commands, globals: { ...resolved, space } });
+      if (resolved.context !== undefined) context.output.trace(`using context ${resolved.context}`);
       if (command.timeLimit !== "step" && context.globals.timeoutMs !== null) {
         const { limitTime } = await import("./process/time_limit.ts");
         limitTime(context, around.json);
       }
       await secureRequests(context);
-      if (context.globals.user !== null || context.env["PROA_TOKEN"]) {
+      if (context.globals.user !== null || resolved.token !== undefined || context.env["PROA_TOKEN"]) {
         const { signIn } = await import("./client/sign_in.ts");
         await signIn(context, command.path);
       }
       try {
         return await command.run(input, context);
       } catch (error) {
-        throw globals.endpoints === undefined ? withVariableNamed(error, around.env) : error;
+        throw globals.endpoints === undefined ? withVariableNamed(error, around.env, resolved.context) : error;
       }
     }
     case "version":
-      return version.run({ args: {}, options: {} }, contextOf(invocation.globals));
+      return version.run(
+        { args: {}, options: {} },
+        createContext({ ...around, commands, globals: resolveGlobals(invocation.globals, around.env) }),
+      );
     case "help":
       out(await knownPage(invocation.path, around.env));
       return;

@@ -20,13 +20,21 @@ function withoutScheme(endpoint: string): string {
   return endpoint.replace(/^https:\/\//, "");
 }
 
-/** `error` with a hint that names PROA_ENDPOINTS, in the place of one to start a demo: commands would not find that demo either. */
-export function withVariableNamed(error: unknown, env: Environment): unknown {
+/** Replaces the hint to start a demo if PROA_ENDPOINTS or a context chose the endpoints: a demo would not be used. */
+export function withVariableNamed(error: unknown, env: Environment, context?: string): unknown {
   const typed = env["PROA_ENDPOINTS"]?.trim() ?? "";
-  if (typed === "" || !(error instanceof ProaError) || error.hint?.includes("proa demo") !== true) return error;
+  if (
+    (typed === "" && context === undefined) ||
+    !(error instanceof ProaError) ||
+    error.hint?.includes("proa demo") !== true
+  )
+    return error;
   const { message, tried, applied, requestId } = error;
   return new ProaError(error.code, message, {
-    hint: `PROA_ENDPOINTS=${quoteLine([typed])} names them: start these nodes, or run: unset PROA_ENDPOINTS`,
+    hint:
+      typed === ""
+        ? `the context ${context ?? ""} sets these endpoints; to see the others: proa context ls`
+        : `PROA_ENDPOINTS=${quoteLine([typed])} names them: start these nodes, or run: unset PROA_ENDPOINTS`,
     tried,
     applied,
     ...(requestId !== undefined && { requestId }),

@@ -4,13 +4,23 @@ import { askPassword } from "../input/password.ts";
 import { authorizationOf, setProcessAuthorization } from "../../src/client/credentials.ts";
 
 /** Groups of commands that ask no cluster, or what nodes tell everybody: nobody is asked for a password on their account. */
-const offline: ReadonlySet<string> = new Set(["version", "config", "log", "sim", "cert", "completion", "man", "demo"]);
+const offline: ReadonlySet<string> = new Set([
+  "version",
+  "config",
+  "log",
+  "sim",
+  "cert",
+  "completion",
+  "man",
+  "demo",
+  "context",
+]);
 
 /** Lets all requests of this process come from the user that `context` names. */
 export async function signIn({ globals, env }: Context, path: readonly string[]): Promise<void> {
   if (offline.has(path[0] ?? "")) return;
   const { user } = globals;
-  const token = env["PROA_TOKEN"]?.trim() ?? "";
+  const token = globals.token ?? env["PROA_TOKEN"]?.trim() ?? "";
   if (user === null) {
     setProcessAuthorization(authorizationOf({ token }));
     return;

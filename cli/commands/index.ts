@@ -6,6 +6,7 @@ import { certCommands } from "./cert/commands.ts";
 import { clusterCommands } from "./cluster/commands.ts";
 import { completionCommands } from "./completion/commands.ts";
 import { configCommands } from "./config/commands.ts";
+import { contextCommands } from "./context/commands.ts";
 import { demoCommands } from "./demo/commands.ts";
 import { doctorCommands } from "./doctor/commands.ts";
 import { kvCommands } from "./kv/commands.ts";
@@ -32,6 +33,7 @@ export const commands: readonly Command[] = [
   ...kvStreamCommands,
   ...leaseCommands,
   ...lockCommands,
+  ...contextCommands,
   ...leaderCommands,
   ...clusterCommands,
   ...spaceCommands,

@@ -106,7 +106,9 @@ function sourcedSetting(name: NodeSettingName, { typed, env, file }: Sources): S
   const { option } = settingOf(name);
   const variable = variableOf(name);
   const said = env[variable];
-  if (said !== undefined && said !== "") {
+  // For a Service named proa-etcd, Kubernetes sets PROA_ETCD_PORT=tcp://10.0.0.1:2379 in every pod of the namespace.
+  const isServiceLink = variable.endsWith("_PORT") && /^(?:tcp|udp|sctp):\/\//.test(said ?? "");
+  if (said !== undefined && said !== "" && !isServiceLink) {
     return { value: readVariable(variable, said, (value) => option.read([value])), source: variable };
   }
   const written = file?.values.get(name);

@@ -10,8 +10,9 @@ import { ProaError } from "../../src/lib/errors.ts";
 export const globalOptions = {
   endpoints: option("list", serviceList, "service ports to talk to, as host:port,… or https://host:port,…", {
     short: "e",
-    defaultText: "a running demo, else 127.0.0.1:5001,:5002,:5003",
+    defaultText: "the context, a running demo, or 127.0.0.1:5001,:5002,:5003",
   }),
+  context: option("name", text, "the saved context to use", { defaultText: "the current context" }),
   ca: option("file", pathText, "the authorities whose nodes are trusted; makes connections speak TLS", {
     defaultText: "ca.crt beside --cert, else those of the system",
   }),

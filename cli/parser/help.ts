@@ -10,6 +10,7 @@ import type { Part, Row } from "./help_layout.ts";
 /** What the groups of commands are for. A first word without an entry is a command of its own. */
 export const groupSummaries: Readonly<Record<string, string>> = {
   kv: "Read and write keys",
+  context: "Save and switch connection settings",
   lease: "Give keys a time to live",
   leader: "Show the leader, or hand leadership over",
   cluster: "Show and change the cluster as a whole",

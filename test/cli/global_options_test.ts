@@ -8,6 +8,7 @@ import { ProaError } from "../../src/lib/errors.ts";
 
 const noFlags: GlobalInput = {
   endpoints: undefined,
+  context: undefined,
   ca: undefined,
   cert: undefined,
   key: undefined,

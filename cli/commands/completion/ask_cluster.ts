@@ -12,6 +12,9 @@ import { parseNodeReport } from "../../../src/client/node_status.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
 import { nothing, type AskCluster, type Living, type Suggested } from "./suggestions.ts";
 import type { TypedLine } from "./typed_line.ts";
+import { connectionSettings, globalsInContext } from "../../client/contexts.ts";
+import { secureRequests } from "../../client/security.ts";
+import { signIn } from "../../client/sign_in.ts";
 
 /** How long a cluster may take that does not answer: it takes a few milliseconds, and nobody waits long after Tab. */
 const answerMs = 150;
@@ -25,7 +28,12 @@ export function askCluster(context: Context): AskCluster {
     if (line.options.has("keyEncoding")) return nothing; // then keys are typed in another form
     const deadline = performance.now() + (context.globals.timeoutMs ?? answerMs);
     try {
-      const asked = { ...context, globals: resolveGlobals(globalsOf(line), context.env) };
+      const typed = globalsOf(line);
+      const globals = globalsInContext(resolveGlobals(typed, context.env), context.env, typed.context);
+      const asked = { ...context, globals };
+      await secureRequests(asked);
+      const { user, password, token } = connectionSettings(globals, context.env);
+      if ((user === undefined ? token : password) !== undefined) await signIn(asked, []); // Tab never asks for a password
       const answers = endpointsOf(asked).map((endpoint) =>
         questions[what](clientOf(asked, { endpoints: [endpoint], deadline }), begun),
       );

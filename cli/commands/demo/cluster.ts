@@ -12,6 +12,7 @@ import { faultJson, type LinkFaultJson, readFaults } from "../../../src/local/fa
 import type { Layout } from "../../../src/local/layout.ts";
 import { demoDirectory, demoTlsPaths } from "../../../src/local/paths.ts";
 import { formatHostPort } from "../../../src/local/server_list.ts";
+import { globalsInContext } from "../../client/contexts.ts";
 
 /** The cluster in `dir`, or this user's own. */
 export function clusterIn(dir: string | undefined, { env, runtime }: Context): LocalCluster {
@@ -47,6 +48,10 @@ export function clientEnvironment(layout: Layout, { servers, secure }: ClusterFi
 /** Warns when --endpoints or PROA_ENDPOINTS sends commands to another cluster than this one. */
 export function warnOfOthers(cluster: LocalCluster, { servers }: ClusterFile, context: Context): void {
   if (!isElsewhere(servers, context)) return;
+  if (context.globals.endpoints === null) {
+    context.output.note("warning: commands go to the current context; to reach this demo: proa context use --none");
+    return;
+  }
   const named = (context.globals.endpoints ?? []).join(",");
   const env = demoCommand(cluster, "env", context);
   context.output.note(
@@ -56,10 +61,13 @@ export function warnOfOthers(cluster: LocalCluster, { servers }: ClusterFile, co
   );
 }
 
-/** Whether --endpoints or PROA_ENDPOINTS names an endpoint outside of the cluster. */
+/** Whether --endpoints, PROA_ENDPOINTS or the current context names an endpoint outside of the cluster. */
 function isElsewhere(servers: ClusterFile["servers"], context: Context): boolean {
   const ours = servers.map(({ service }) => formatHostPort(service));
-  return namedEndpoints(context)?.every((named) => ours.includes(named.replace(/^localhost:/, "127.0.0.1:"))) === false;
+  const globals = globalsInContext(context.globals, context.env, undefined);
+  return (
+    namedEndpoints({ globals })?.every((named) => ours.includes(named.replace(/^localhost:/, "127.0.0.1:"))) === false
+  );
 }
 
 /** What was last started in the cluster's directory. Throws UNREACHABLE when none of it runs. */

@@ -1,0 +1,85 @@
+/** Applies saved contexts to the global options of a command, and writes the contexts file. */
+import { mkdirSync } from "node:fs";
+import { dirname, resolve } from "node:path";
+import type { Environment, Globals } from "../context.ts";
+import { WholeFile } from "../output/whole_file.ts";
+import { serviceList } from "../parser/values.ts";
+import {
+  contextsFile,
+  contextsVersion,
+  givenCredentials,
+  readContexts,
+  withContext,
+} from "../../src/client/contexts.ts";
+import type { ConnectionSettings, Contexts, SavedContext } from "../../src/client/contexts.ts";
+import { ProaError } from "../../src/lib/errors.ts";
+
+/** Commands that work on local files or start their own nodes. The current context does not apply to them. */
+const localCommands =
+  /^(context|demo|lab|sim|cert|config|log|man|version|completion|node (start|stop|recover)|snapshot (info|restore))\b/;
+
+/** Whether the command `path` with these options connects to the cluster of the current context. */
+export function usesContext(path: readonly string[], options: Readonly<Record<string, unknown>>): boolean {
+  return !localCommands.test(path.join(" ")) && !(path[0] === "bench" && options["local"] !== undefined);
+}
+
+/** Fills in the global options that neither a flag nor a variable has set. */
+export function globalsInContext(globals: Globals, env: Environment, name: string | undefined): Globals {
+  const settings = withContext(connectionSettings(globals, env), { env, name });
+  const { context, endpoints = [], ca = null, cert = null, key = null, user, password, token, space } = settings;
+  if (context === undefined) return globals;
+  return {
+    ...globals,
+    context,
+    endpoints: serviceList(endpoints.join(",")),
+    tls: (ca ?? cert ?? key) === null ? undefined : { ca, cert, key },
+    user: user === undefined || password === undefined ? (user ?? null) : `${user}:${password}`,
+    token,
+    space: space ?? null,
+  };
+}
+
+/** The connection settings among the global options. */
+export function connectionSettings(
+  { endpoints, tls, user, token, space }: Globals,
+  env: Environment,
+): ConnectionSettings {
+  return {
+    endpoints: endpoints ?? undefined,
+    ca: tls?.ca ?? undefined,
+    cert: tls?.cert ?? undefined,
+    key: tls?.key ?? undefined,
+    ...givenCredentials(user ?? undefined, env),
+    ...(token !== undefined && { token }),
+    space: space ?? undefined,
+  };
+}
+
+/**
+ * Adds or replaces a context. The context becomes current if it is the first one, or if `use` is set. Returns whether it
+ * is current. Throws LOCAL_RESOURCE if the file cannot be written.
+ */
+export function saveContext(env: Environment, name: string, saved: SavedContext, { use = false } = {}): boolean {
+  const before = readContexts(env);
+  const [ca, cert, key] = [saved.ca, saved.cert, saved.key].map((path) => path && resolve(path));
+  const current = use || before.contexts.size === 0 ? name : before.current;
+  writeContexts(env, { current, contexts: new Map(before.contexts).set(name, { ...saved, ca, cert, key }) });
+  return current === name;
+}
+
+/** Replaces the contexts file atomically. Only its owner can read it. */
+export function writeContexts(env: Environment, { current, contexts }: Contexts): void {
+  const path = contextsFile(env);
+  if (path === null)
+    throw new ProaError("LOCAL_RESOURCE", "Cannot save contexts: HOME and XDG_CONFIG_HOME are not set");
+  try {
+    mkdirSync(dirname(path), { recursive: true, mode: 0o700 });
+  } catch (cause) {
+    const hint = "set XDG_CONFIG_HOME to a writable directory";
+    throw new ProaError("LOCAL_RESOURCE", `Cannot create ${dirname(path)}`, { hint, cause });
+  }
+  const file = new WholeFile(path);
+  const content = { version: contextsVersion, current, contexts: Object.fromEntries(contexts) };
+  file.append(Buffer.from(`${JSON.stringify(content, null, 2)}\n`));
+  file.commit();
+}

@@ -1,0 +1,61 @@
+/** Implements `proa context`. No subcommand contacts a cluster. */
+import { connectionSettings, saveContext, writeContexts } from "../../client/contexts.ts";
+import type { Context } from "../../context.ts";
+import { table } from "../../output/table.ts";
+import { usageError } from "../../parser/usage_error.ts";
+import { contextNamed, readContexts } from "../../../src/client/contexts.ts";
+import { processSecurity } from "../../../src/client/security.ts";
+import { ProaError } from "../../../src/lib/errors.ts";
+
+export async function add(
+  request: { readonly name: string; readonly use: boolean; readonly replace: boolean },
+  { env, globals, output }: Context,
+): Promise<void> {
+  const { name } = request;
+  const { endpoints, password, token, ...rest } = connectionSettings(globals, env);
+  if (endpoints === undefined) throw usageError("context add", "--endpoints is required");
+  if (!request.replace && readContexts(env).contexts.has(name)) {
+    throw new ProaError("ALREADY_EXISTS", `The context ${name} already exists`, { hint: "--replace overwrites it" });
+  }
+  await processSecurity().materialFor(endpoints[0] ?? ""); // reports unusable certificate files before they are saved
+  const secret = rest.user === undefined ? { token } : { password };
+  const current = saveContext(env, name, { endpoints, ...rest, ...secret }, request);
+  output.confirmation({ name, current }, `added context ${name}${current ? " (current)" : ""}`);
+}
+
+export function use(
+  { name, none }: { readonly name: string | undefined; readonly none: boolean },
+  { env, output }: Context,
+): void {
+  if (none === (name !== undefined)) throw usageError("context use", "give either a name or --none");
+  const all = readContexts(env);
+  if (name !== undefined) contextNamed(all, name);
+  writeContexts(env, { ...all, current: name ?? null });
+  output.confirmation({ current: name ?? null }, name === undefined ? "using no context" : `using context ${name}`);
+  const variable = ["PROA_ENDPOINTS", "PROA_CONTEXT"].find((each) => env[each]);
+  if (variable !== undefined) output.note(`warning: ${variable} is set and overrides the current context`);
+}
+
+export function ls({ env, output }: Context): void {
+  const { current, contexts } = readContexts(env);
+  const listed = [...contexts].map(([name, { password, token, ...shown }]) => ({
+    name,
+    ...shown,
+    has_password: password !== undefined,
+    has_token: token !== undefined,
+  }));
+  const columns = ["CURRENT", "NAME", "ENDPOINTS", "CREDENTIALS", "SPACE"].map((title) => ({ title }));
+  const rows = listed.map(({ name, endpoints, user, has_token, cert, space = "default" }) => {
+    const credentials = [cert && "certificate", user && `user ${user}`, has_token && "token"].filter(Boolean);
+    return [name === current ? "*" : "", name, endpoints.join(","), credentials.join(", ") || "none", space];
+  });
+  output.result({ current, contexts: listed }, () => table(columns, rows));
+}
+
+export function rm(name: string, { env, output }: Context): void {
+  const all = readContexts(env);
+  contextNamed(all, name);
+  const current = all.current === name ? null : all.current;
+  writeContexts(env, { current, contexts: new Map([...all.contexts].filter(([other]) => other !== name)) });
+  output.confirmation({ removed: name, current }, `removed context ${name}`);
+}

@@ -1,0 +1,130 @@
+/** Contexts: named connection settings in the user's configuration directory, shared by the CLI and the library. */
+import { existsSync, readFileSync } from "node:fs";
+import { isAbsolute, join } from "node:path";
+import { ProaError } from "../lib/errors.ts";
+import { isRecord, readJson } from "../lib/json.ts";
+import { errorCode } from "../lib/system_errors.ts";
+import { isNamedSecure, readEndpoint } from "./endpoints.ts";
+
+export type Variables = Readonly<Record<string, string | undefined>>;
+
+const textFields = ["ca", "cert", "key", "user", "password", "token", "space"] as const;
+
+/** How to reach a cluster. Endpoints are `host:port` or `https://host:port`; `ca`, `cert` and `key` are paths. */
+export type ConnectionSettings = { readonly endpoints?: readonly string[] | undefined } & {
+  readonly [Field in (typeof textFields)[number]]?: string | undefined;
+};
+
+export type SavedContext = ConnectionSettings & { readonly endpoints: readonly string[] };
+
+export interface Contexts {
+  readonly current: string | null;
+  readonly contexts: ReadonlyMap<string, SavedContext>;
+}
+
+/** The version of the file format. */
+export const contextsVersion = 1;
+
+/**
+ * Completes the settings from flags and variables with the context `name`, PROA_CONTEXT or the current context.
+ * `context` in the result is the name of the context that was used. Throws USAGE for an unknown name.
+ */
+export function withContext(
+  given: ConnectionSettings,
+  { env, name }: { readonly env: Variables; readonly name: string | undefined },
+): ConnectionSettings & { readonly context?: string } {
+  const requested = name ?? (env["PROA_CONTEXT"]?.trim() || null);
+  const all = readContexts(env);
+  const context = requested ?? all.current;
+  if (context === null) return given;
+  const saved = contextNamed(all, context);
+  if (requested === null && !isSameCluster(given, saved)) return given;
+  const isSecure = saved.endpoints.some((endpoint) => isNamedSecure(endpoint) === true);
+  const withScheme = (endpoint: string): string =>
+    isSecure && isNamedSecure(endpoint) === null ? `https://${endpoint}` : endpoint;
+  const user = given.user ?? (given.token === undefined ? saved.user : undefined);
+  return {
+    context,
+    endpoints: given.endpoints?.map(withScheme) ?? saved.endpoints,
+    ca: given.ca ?? saved.ca,
+    cert: given.cert ?? saved.cert,
+    key: given.key ?? (given.cert === undefined ? saved.key : undefined),
+    user,
+    password: given.password ?? (user === saved.user ? saved.password : undefined),
+    token: given.token ?? (user === undefined ? saved.token : undefined),
+    space: given.space ?? saved.space,
+  };
+}
+
+/** Saved credentials go only to the saved endpoints, or to servers that must prove themselves to the saved CA. */
+function isSameCluster({ endpoints, ca, cert }: ConnectionSettings, saved: SavedContext): boolean {
+  const known = saved.endpoints.map(addressOf);
+  const isPinned = saved.ca !== undefined && ca === undefined && cert === undefined;
+  return (endpoints ?? []).every((each) => known.includes(addressOf(each)) || (isPinned && isNamedSecure(each)));
+}
+
+function addressOf(endpoint: string): string {
+  const reading = readEndpoint(endpoint);
+  return reading.ok ? reading.endpoint : endpoint;
+}
+
+/** The password and token in the environment, and `user`, which may be `name:password`. */
+export function givenCredentials(user: string | undefined, env: Variables): ConnectionSettings {
+  const [name, ...password] = user?.split(":") ?? [];
+  return {
+    user: name,
+    password: password.length > 0 ? password.join(":") : env["PROA_PASSWORD"],
+    token: env["PROA_TOKEN"]?.trim() || undefined,
+  };
+}
+
+/** Throws USAGE if the context does not exist. */
+export function contextNamed({ contexts }: Contexts, name: string): SavedContext {
+  const saved = contexts.get(name);
+  if (saved !== undefined) return saved;
+  throw new ProaError("USAGE", `The context ${JSON.stringify(name)} does not exist`, { hint: "proa context ls" });
+}
+
+/** The path of the contexts file; null if the environment names no home directory. */
+export function contextsFile(env: Variables): string | null {
+  const configured = env["XDG_CONFIG_HOME"] ?? "";
+  const home = env["HOME"] || env["USERPROFILE"];
+  if (isAbsolute(configured)) return join(configured, "proa", "contexts.json");
+  return home ? join(home, ".config", "proa", "contexts.json") : null;
+}
+
+/** Reads all contexts. Throws USAGE for a malformed file: ignoring it would send commands to another cluster. */
+export function readContexts(env: Variables): Contexts {
+  const path = contextsFile(env);
+  if (path === null || !existsSync(path)) return { current: null, contexts: new Map() };
+  const invalid = (reason: string): ProaError =>
+    new ProaError("USAGE", `Cannot read the contexts in ${path}: ${reason}`, { hint: "correct or delete the file" });
+  let bytes: Uint8Array;
+  try {
+    bytes = readFileSync(path);
+  } catch (error) {
+    throw invalid(errorCode(error) ?? String(error));
+  }
+  const reading = readJson(bytes);
+  if (!reading.ok) throw invalid(reading.reason);
+  const { version, current = null, contexts } = isRecord(reading.value) ? reading.value : {};
+  if (version !== contextsVersion) throw invalid(`expected "version": ${contextsVersion}`);
+  if (!isRecord(contexts)) throw invalid('"contexts" must be an object');
+  if (current !== null && typeof current !== "string") throw invalid('"current" must be a name or null');
+  const entries = Object.entries(contexts).map(([name, saved]) => {
+    if (isSavedContext(saved)) return [name, saved] as const;
+    throw invalid(`${name} needs a list of endpoints, and may have the strings ${textFields.join(", ")}`);
+  });
+  return { current, contexts: new Map(entries) };
+}
+
+function isSavedContext(value: unknown): value is SavedContext {
+  if (!isRecord(value)) return false;
+  const { endpoints, ...rest } = value;
+  return (
+    Array.isArray(endpoints) &&
+    endpoints.length > 0 &&
+    endpoints.every((endpoint) => typeof endpoint === "string" && readEndpoint(endpoint).ok) &&
+    Object.entries(rest).every(([name, text]) => typeof text === "string" && textFields.some((field) => field === name))
+  );
+}

@@ -1,0 +1,42 @@
+/** Contexts: precedence, where saved credentials may go, and the file. */
+import { expect, test } from "bun:test";
+import { mkdirSync, statSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { saveContext } from "../../cli/client/contexts.ts";
+import { readContexts, withContext, type ConnectionSettings } from "../../src/client/contexts.ts";
+import { inTempDirectory } from "../helpers/temp_directory.ts";
+
+const prod = { endpoints: ["https://a:1"], ca: "/ca", cert: "/c", key: "/k", user: "ada", password: "p", space: "s" };
+
+test("flags and variables override a context, and its secrets stay with its cluster and user", () =>
+  inTempDirectory((HOME) => {
+    const env = { HOME };
+    expect(saveContext(env, "prod", prod)).toBe(true);
+    expect(saveContext(env, "test", { endpoints: ["t:1"], token: "t" })).toBe(false);
+    expect(statSync(join(HOME, ".config/proa/contexts.json")).mode & 0o777).toBe(0o600);
+    const resolved = (given: ConnectionSettings, name?: string) => withContext(given, { env, name });
+    const whole = { ...prod, context: "prod" };
+    expect(resolved({})).toEqual(whole);
+    expect(resolved({ endpoints: ["a:1"], space: "x" })).toEqual({ ...whole, space: "x" });
+    expect(resolved({ user: "eve" })).toEqual({ ...whole, user: "eve", password: undefined });
+    expect(resolved({ token: "x" })).toEqual({ ...whole, user: undefined, password: undefined, token: "x" });
+    expect(resolved({ cert: "/eve" })).toEqual({ ...whole, cert: "/eve", key: undefined });
+    expect(resolved({ endpoints: ["b:1"] })).toEqual({ endpoints: ["b:1"] });
+    expect(resolved({ endpoints: ["https://b:1"], ca: "/other" }).password).toBe(undefined);
+    expect(resolved({ endpoints: ["https://b:1"] })).toEqual({ ...whole, endpoints: ["https://b:1"] });
+    expect(resolved({ endpoints: ["b:1"] }, "test")).toEqual({ context: "test", endpoints: ["b:1"], token: "t" });
+    expect(() => resolved({}, "constructor")).toThrow("does not exist");
+  }));
+
+test("a contexts file of version 1 is read, and a malformed one is an error", () =>
+  inTempDirectory((XDG_CONFIG_HOME) => {
+    mkdirSync(join(XDG_CONFIG_HOME, "proa"));
+    const read = (text: string) => {
+      writeFileSync(join(XDG_CONFIG_HOME, "proa/contexts.json"), text);
+      return readContexts({ XDG_CONFIG_HOME });
+    };
+    const sample = '\uFEFF{"version":1,"current":"a",\r\n"contexts":{"a":{"endpoints":["a:1"],"space":"s"}}}';
+    expect([...read(sample).contexts]).toEqual([["a", { endpoints: ["a:1"], space: "s" }]]);
+    for (const text of ["{", sample.replace("space", "spaec"), sample.replace(":1,", ":2,")])
+      expect(() => read(text)).toThrow("Cannot read the contexts");
+  }));
