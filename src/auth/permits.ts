@@ -63,6 +63,7 @@ function lackOfCommand(cursor: CommandCursor, rights: Rights): Lack | null {
     case "level":
     case "rules":
     case "space":
+    case "records":
       return rights.isRoot ? null : { kind: "root" };
     default:
       return unreachable(cursor.kind);

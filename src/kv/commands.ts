@@ -15,6 +15,7 @@ import {
   decodeLease,
   decodeLevel,
   decodeOnce,
+  decodeRecordChanges,
   decodeRules,
   decodeSettings,
   decodeSpaceChange,
@@ -113,6 +114,9 @@ function* workOn(state: StoreState, command: CommandCursor, result: ResultDraft,
       }
       break;
     }
+    case "records":
+      changeRecords(state, command.body(), result);
+      break;
     case "space":
       changeSpaces(state, command.body(), result);
       break;
@@ -162,6 +166,14 @@ function* workOn(state: StoreState, command: CommandCursor, result: ResultDraft,
   }
   for (let { room } = pace; keys.leases.endEmptied(room); { room } = pace) if (pace.isOver(4 * room)) yield;
   result.revision = keys.revision;
+}
+
+/** A failed condition and an exceeded size limit both give `preconditionFailed`; the writer can tell which applies. */
+function changeRecords(state: StoreState, body: Uint8Array, result: ResultDraft): void {
+  const after = state.records.after(decodeRecordChanges(body));
+  finish(result, 0);
+  if (typeof after === "string") result.status = "preconditionFailed";
+  else state.records = after;
 }
 
 function changeSpaces(state: StoreState, body: Uint8Array, result: ResultDraft): void {

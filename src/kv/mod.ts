@@ -13,6 +13,7 @@
  *     leases.ts             leases with the keys attached to them
  *     sessions.ts           answers to requests with an id
  *     spaces.ts             the directory of spaces
+ *     records.ts            cluster records
  *     state_hash.ts       a hash over all of it, by which nodes are compared
  *
  *     memory/             how keys, versions and values lie in memory, with the layout on one page
@@ -22,6 +23,7 @@
 export type { LeaseClock } from "./lease_queries.ts";
 export type { LeaseListener, LeaseTime } from "./leases.ts";
 export type { LongRead } from "./long_read.ts";
+export { type ClusterRecord, Records, recordsBytesMax } from "./records.ts";
 export { Spaces, spacesMax } from "./spaces.ts";
 export type * from "./state_machine.ts";
 export * from "./store.ts";

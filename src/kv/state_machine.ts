@@ -6,6 +6,7 @@ import type { ImageSink, ImageSource } from "../replica/mod.ts";
 import type { LeaseClock } from "./lease_queries.ts";
 import type { LeaseListener, LeaseTime } from "./leases.ts";
 import type { LongRead } from "./long_read.ts";
+import type { Records } from "./records.ts";
 import type { Spaces } from "./spaces.ts";
 
 export type { ImageSink, ImageSource };
@@ -64,6 +65,8 @@ export interface StateMachine {
   readonly rules: Rules;
   /** The directory, as of {@link appliedIndex}: none in all groups but that of `default`. */
   readonly spaces: Spaces;
+  /** The cluster records as of {@link appliedIndex}. Empty in all groups except that of `default`. */
+  readonly records: Records;
   /** The memory that it takes, as far as it counts that. */
   readonly memory: StoreMemory;
   /**

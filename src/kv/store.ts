@@ -27,6 +27,7 @@ import { LongRead } from "./long_read.ts";
 import { answerCount, answerGet, answerHistory, isReadable } from "./queries.ts";
 import type { ImageSink, ImageSource, ReadEnd, ReadOptions, StateMachine, StoreMemory } from "./state_machine.ts";
 import { StoreBefore, markOf } from "./store_before.ts";
+import type { Records } from "./records.ts";
 import type { Spaces } from "./spaces.ts";
 import { StoreState } from "./store_state.ts";
 
@@ -76,6 +77,10 @@ export class Store implements StateMachine {
 
   get spaces(): Spaces {
     return this.underWay === null ? this.state.spaces : this.underWay.before.mark.spaces;
+  }
+
+  get records(): Records {
+    return this.underWay === null ? this.state.records : this.underWay.before.mark.records;
   }
 
   get isApplying(): boolean {
@@ -260,6 +265,11 @@ export class Store implements StateMachine {
   /** Replaces the directory of spaces, of a store that no log belongs to yet. */
   replaceSpaces(spaces: Spaces): void {
     this.state.spaces = spaces;
+  }
+
+  /** Replaces the cluster records. Only for a store that is being restored and has no log yet. */
+  replaceRecords(records: Records): void {
+    this.state.records = records;
   }
 
   image(): ImageSource {

@@ -3,6 +3,7 @@ import { unreachable } from "../lib/assert.ts";
 import type { Query, Settings } from "../wire/mod.ts";
 import { KeysBefore } from "./keys_before.ts";
 import type { Rules } from "../auth/rules.ts";
+import type { Records } from "./records.ts";
 import type { Spaces } from "./spaces.ts";
 import type { StoreState } from "./store_state.ts";
 
@@ -14,14 +15,15 @@ export interface StoreMark {
   readonly settings: Settings;
   readonly rules: Rules;
   readonly spaces: Spaces;
+  readonly records: Records;
   readonly stateHash: string;
 }
 
 export function markOf(state: StoreState): StoreMark {
-  const { keys, settings, rules, spaces } = state;
+  const { keys, settings, rules, spaces, records } = state;
   const { revision, history, size: keyCount } = keys;
   const { compactedRevision } = history;
-  return { revision, compactedRevision, keyCount, settings, rules, spaces, stateHash: state.hash() };
+  return { revision, compactedRevision, keyCount, settings, rules, spaces, records, stateHash: state.hash() };
 }
 
 export class StoreBefore {

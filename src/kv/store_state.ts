@@ -2,6 +2,7 @@
 import { type Settings, defaultSettings, settingNames } from "../wire/mod.ts";
 import { Rules } from "../auth/rules.ts";
 import { KeySpace } from "./key_space.ts";
+import { Records } from "./records.ts";
 import { Sessions } from "./sessions.ts";
 import { Spaces } from "./spaces.ts";
 import type { StateHash } from "./state_hash.ts";
@@ -16,6 +17,8 @@ export class StoreState {
   rules: Rules = Rules.none;
   /** The directory of spaces: in the group of `default` alone. */
   spaces: Spaces = Spaces.none;
+  /** Cluster records: used only in the group of `default`. */
+  records: Records = Records.none;
 
   /** `hashSeed` is for where keys lie in memory, and nothing else. */
   constructor(hashSeed: number) {
@@ -35,7 +38,10 @@ export class StoreState {
   private digest(keys: StateHash, leases: readonly number[]): string {
     const settings = settingNames.map((name) => this.settings[name]);
     // What older builds do not know is left out as long as there is none, so that they come to the same hash.
-    const agreed = this.level === 0 ? [] : [this.level, ...this.rules.hashNumbers(), ...this.spaces.hashNumbers()];
+    const agreed =
+      this.level === 0
+        ? []
+        : [this.level, ...this.rules.hashNumbers(), ...this.spaces.hashNumbers(), ...this.records.hashNumbers()];
     return keys.with([...settings, ...this.sessions.hashNumbers(), ...leases, ...agreed]).digest();
   }
 }

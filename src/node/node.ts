@@ -6,7 +6,7 @@ import type { Rules } from "../auth/rules.ts";
 import type { EventLog } from "../events/mod.ts";
 import { type Happened } from "../events/mod.ts";
 import { Durations } from "../lib/duration_histogram.ts";
-import type { Spaces } from "../kv/mod.ts";
+import type { Records, Spaces } from "../kv/mod.ts";
 import type { GroupId, Membership, NodeId, RaftState, Server } from "../raft/mod.ts";
 import type { Transport } from "../transport/mod.ts";
 import {
@@ -150,6 +150,10 @@ export class Node implements NodeService {
 
   growthBy(group: GroupId, commands: Uint8Array): number {
     return this.groupOf(group).machine.store.growthBy(commands);
+  }
+
+  get records(): Records {
+    return this.groups.zero.group.machine.store.records;
   }
 
   get spaces(): Spaces {

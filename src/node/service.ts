@@ -2,7 +2,7 @@
 import type { EventLog } from "../events/mod.ts";
 import type { GroupId, Index, NodeId, Role, Server, Term } from "../raft/mod.ts";
 import type { Rules } from "../auth/rules.ts";
-import type { ImageSource, Spaces } from "../kv/mod.ts";
+import type { ImageSource, Records, Spaces } from "../kv/mod.ts";
 import type { SnapshotMeta } from "../storage/snapshots.ts";
 import type {
   Consistency,
@@ -28,6 +28,8 @@ export interface NodeService {
   growthBy(group: GroupId, commands: Uint8Array): number;
   /** The spaces of the cluster besides `default`, as far as this node has applied the log. Another object after each change. */
   readonly spaces: Spaces;
+  /** The cluster records, as far as this node has applied the log. */
+  readonly records: Records;
   /** Whether this node is a member of the group now: the other methods take no group that it does not host. */
   hosts(group: GroupId): boolean;
   /** The nodes to ask for a group that this one does not host, the best first. */

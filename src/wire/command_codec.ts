@@ -9,7 +9,7 @@
  *     delete of a range     u16 startLength, start, u16 endLength, end
  *
  * The bodies of the other kinds are read by codecs of their own: settings_codec, txn_codec, once_codec, lease_codec,
- * level, rules_codec, as_codec, space_codec.
+ * level, rules_codec, as_codec, space_codec, records_codec.
  */
 import { assert } from "../lib/assert.ts";
 import { ByteReader, u32At } from "../lib/byte_reader.ts";
@@ -65,6 +65,8 @@ const bodyKinds = {
   // Unknown to beb5d7d, too.
   19: "space",
   20: "within",
+  // Level 4.
+  21: "records",
 } as const;
 
 export type BodyKind = (typeof bodyKinds)[keyof typeof bodyKinds];
@@ -82,6 +84,7 @@ const numberOfBodyKind: Readonly<Record<BodyKind, number>> = {
   as: 18,
   space: 19,
   within: 20,
+  records: 21,
 };
 
 /** Puts only: the same as `ifRevision` 0, in no bytes. */

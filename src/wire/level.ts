@@ -18,6 +18,8 @@ export const levelOf = {
   spaces: 2,
   /** Transactions that compare every key of a range. */
   ranges: 3,
+  /** Cluster records. */
+  records: 4,
 } as const;
 
 /** The level of this build. */

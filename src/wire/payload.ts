@@ -15,6 +15,7 @@ import { decodeRules } from "./rules_codec.ts";
 import { decodeCompact, decodeSettings, settingsProblem } from "./settings_codec.ts";
 import { decodeSpaceChange } from "./space_codec.ts";
 import { comparesRanges, decodeTxn, txnProblem } from "./txn_codec.ts";
+import { decodeRecordChanges } from "./records_codec.ts";
 
 /** The first byte of the payload of a `commands` entry. */
 export const payloadVersion = 1;
@@ -91,6 +92,9 @@ function commandProblem(cursor: CommandCursor, limits: CommandLimits): Refused |
     case "space":
       if ((limits.level ?? 0) >= levelOf.spaces) return null;
       return refused("INVALID_REQUEST", "Cannot change spaces: POST /v1/level comes first, for the space default");
+    case "records":
+      if ((limits.level ?? 0) >= levelOf.records) return null;
+      return refused("INVALID_REQUEST", "Cannot change cluster records: the cluster has not agreed on feature level 4");
     case "as":
     case "within":
       return refused("INVALID_REQUEST", "Cannot act as a user: the leader says who asks");
@@ -170,6 +174,9 @@ function checkBody(cursor: CommandCursor): void {
       return;
     case "rules":
       decodeRules(cursor.body());
+      return;
+    case "records":
+      decodeRecordChanges(cursor.body());
       return;
     case "space":
       decodeSpaceChange(cursor.body());

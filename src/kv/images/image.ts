@@ -12,6 +12,7 @@ import {
   keysSection,
   leasesSection,
   levelSection,
+  recordsSection,
   rulesSection,
   spacesSection,
   sectionCountOf,
@@ -53,7 +54,7 @@ export class StoreImage implements ImageSource {
 
   constructor(state: StoreState, appliedIndex: Index) {
     const format = formatOf(state.level);
-    this.sections = [settingsOf, keysOf, changesOf, answersOf, leasesOf, agreedOf, rulesOf, spacesOf]
+    this.sections = [settingsOf, keysOf, changesOf, answersOf, leasesOf, agreedOf, rulesOf, spacesOf, recordsOf]
       .slice(0, sectionCountOf(format))
       .map((sectionOf) => sectionOf(state));
     this.stateHash = state.hash();
@@ -173,6 +174,10 @@ function rulesOf({ rules }: StoreState): Section {
 
 function spacesOf({ spaces }: StoreState): Section {
   return listed(spacesSection, [spaces.encode()], writeLong);
+}
+
+function recordsOf({ records }: StoreState): Section {
+  return listed(recordsSection, [records.encode()], writeLong);
 }
 
 function writeLong(writer: ByteWriter, bytes: Uint8Array): void {

@@ -18,6 +18,7 @@
  *     6 level      one u53: what the cluster has agreed on. Only from format 16 on, and so are the sections after it
  *     7 rules      users and roles: u32 length, what src/auth/rules.ts makes of them
  *     8 spaces     their directory: u32 length, what src/kv/spaces.ts makes of it. Only from format 17 on
+ *     9 records    u32 length, the encoding of src/kv/records.ts. Only from format 18 on
  *     stamp        u16 keyLength, u32 valueLength, u53 createRevision, u53 modRevision, u53 version, u53 lease
  *     end          u8 255, u53 number of items in all sections, u64 state hash, u32 CRC-32 of everything before it
  */
@@ -75,6 +76,7 @@ export const leasesSection = 5;
 export const levelSection = 6;
 export const rulesSection = 7;
 export const spacesSection = 8;
+export const recordsSection = 9;
 /** In the order in which they come; each format has the first of them. */
 export const sections = [
   settingsSection,
@@ -85,6 +87,7 @@ export const sections = [
   levelSection,
   rulesSection,
   spacesSection,
+  recordsSection,
 ] as const;
 export const endSection = 255;
 
@@ -111,6 +114,7 @@ const formats = [
   { level: 0, format: 2, sectionCount: 5 },
   { level: levelOf.users, format: 16, sectionCount: 7 },
   { level: levelOf.spaces, format: 17, sectionCount: 8 },
+  { level: levelOf.records, format: 18, sectionCount: 9 },
 ] as const;
 
 /** The oldest format that can hold all that the cluster has agreed on. */

@@ -25,6 +25,7 @@ import {
   levelBytes,
   lengthHeadBytes,
   levelSection,
+  recordsSection,
   rulesSection,
   spacesSection,
   readAnswerHead,
@@ -41,6 +42,7 @@ import {
 } from "./image_codec.ts";
 import type { KeyNumber } from "../memory/mod.ts";
 import { RestoredHistory } from "./restored_history.ts";
+import { Records } from "../records.ts";
 import { Spaces } from "../spaces.ts";
 import type { StoreState } from "../store_state.ts";
 
@@ -149,6 +151,8 @@ export class Restoration {
         return this.takeItems(reader, this.rules(), count, null);
       case spacesSection:
         return this.takeItems(reader, this.spaces(), count, null);
+      case recordsSection:
+        return this.takeItems(reader, this.records(), count, null);
     }
   }
 
@@ -280,27 +284,21 @@ export class Restoration {
   }
 
   private rules(): Items {
-    let length = 0;
-    return {
-      headBytes: lengthHeadBytes,
-      takeHead: (reader) => (length = reader.u32()),
-      takeRest: (reader) => {
-        this.state.rules = Rules.decode(new ByteReader(reader.bytes(length)));
-      },
-      end: () => undefined,
-    };
+    return withLength((reader, length) => {
+      this.state.rules = Rules.decode(new ByteReader(reader.bytes(length)));
+    });
   }
 
   private spaces(): Items {
-    let length = 0;
-    return {
-      headBytes: lengthHeadBytes,
-      takeHead: (reader) => (length = reader.u32()),
-      takeRest: (reader) => {
-        this.state.spaces = Spaces.decode(new ByteReader(reader.bytes(length)));
-      },
-      end: () => undefined,
-    };
+    return withLength((reader, length) => {
+      this.state.spaces = Spaces.decode(new ByteReader(reader.bytes(length)));
+    });
+  }
+
+  private records(): Items {
+    return withLength((reader, length) => {
+      this.state.records = Records.decode(new ByteReader(reader.bytes(length)));
+    });
   }
 
   private takeEnd(reader: ByteReader): null {
@@ -313,4 +311,15 @@ export class Restoration {
     if (stateHash !== this.state.hash()) throw new CorruptError("the image does not match its state hash");
     return null;
   }
+}
+
+/** Items that have their own encoding, each prefixed with its length. */
+function withLength(take: (reader: ByteReader, length: number) => void): Items {
+  let length = 0;
+  return {
+    headBytes: lengthHeadBytes,
+    takeHead: (reader) => (length = reader.u32()),
+    takeRest: (reader) => take(reader, length),
+    end: () => undefined,
+  };
 }

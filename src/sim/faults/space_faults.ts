@@ -1,6 +1,6 @@
 /** Spaces that are made and removed while clients use them, on some of the machines or on all. */
 import { ByteWriter } from "../../lib/byte_writer.ts";
-import { levelOf, type SpaceChange, writeLevel, writeSpaceChange } from "../../wire/mod.ts";
+import { levelOf, type SpaceChange, writeLevel, writeRecordChanges, writeSpaceChange } from "../../wire/mod.ts";
 import { happens, shuffled } from "../run/random_draws.ts";
 import { type Faults, meanGapMs } from "./fault.ts";
 
@@ -28,9 +28,11 @@ export const spaceFaults = {
               ? { kind: "create", name: `s${++made}`, founders, voters: null, quotaBytes: 0 }
               : { kind: "remove", id: old.id };
           const writer = new ByteWriter();
-          writeLevel(writer, levelOf.spaces);
+          writeLevel(writer, levelOf.records);
           writeSpaceChange(writer, change);
-          node.write(0, { commands: writer.take(), count: 2, stamp: node.rules(0).stamp }, answered);
+          // Cluster records take the same path through logs and images; the state hash checks them.
+          writeRecordChanges(writer, [{ name: `sim/${list.length}`, value: isMade ? String(made) : null }]);
+          node.write(0, { commands: writer.take(), count: 3, stamp: node.rules(0).stamp }, answered);
         },
         () => undefined,
       );

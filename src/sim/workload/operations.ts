@@ -83,6 +83,7 @@ export function simpleCommandAt(cursor: CommandCursor): SimpleCommand | null {
     case "rules":
     case "as":
     case "space":
+    case "records":
     case "within":
       return null;
     default:

@@ -1,0 +1,83 @@
+/**
+ * Cluster records: small named values that proa replicates for itself, such as join tokens. They are stored in the
+ * group of the `default` space, outside the key space, so they affect no listing, watch, quota or store revision.
+ */
+import type { ByteReader } from "../lib/byte_reader.ts";
+import { ByteWriter } from "../lib/byte_writer.ts";
+import { crc32 } from "../lib/checksum.ts";
+import { CorruptError } from "../lib/errors.ts";
+import { readName, type RecordChange, writeName } from "../wire/mod.ts";
+
+export interface ClusterRecord {
+  readonly name: string;
+  readonly value: string;
+  /** The {@link Records.revision} at which the record was last written. */
+  readonly revision: number;
+}
+
+/** All records together. The limit decides which commands take effect, so it must be the same on every node. */
+export const recordsBytesMax = 1024 * 1024;
+
+/** An immutable set of records. Each change produces a new set, so callers can cache by identity. */
+export class Records {
+  static readonly none = new Records(0, new Map());
+
+  private checksum: number | undefined;
+
+  private constructor(
+    /** Increases by one with each command that takes effect. */
+    readonly revision: number,
+    /** The order of insertion is the same on every node, and images preserve it. */
+    private readonly byName: ReadonlyMap<string, ClusterRecord>,
+  ) {}
+
+  get(name: string): ClusterRecord | null {
+    return this.byName.get(name) ?? null;
+  }
+
+  /** The records whose names start with `prefix`, in order of creation. */
+  list(prefix: string): readonly ClusterRecord[] {
+    return [...this.byName.values()].filter(({ name }) => name.startsWith(prefix));
+  }
+
+  /** The records after all of `changes`, or the reason why none is applied. */
+  after(changes: readonly RecordChange[]): Records | "conflict" | "full" {
+    const revision = this.revision + 1;
+    const byName = new Map(this.byName);
+    for (const { name, value, ifRevision } of changes) {
+      if (ifRevision !== undefined && ifRevision !== (this.get(name)?.revision ?? 0)) return "conflict";
+      if (value === null) byName.delete(name);
+      else byName.set(name, { name, value, revision });
+    }
+    const next = new Records(revision, byName);
+    return next.encode().length > recordsBytesMax ? "full" : next;
+  }
+
+  encode(): Uint8Array {
+    const writer = new ByteWriter();
+    writer.u53(this.revision);
+    for (const { name, value, revision } of this.byName.values()) {
+      writeName(writer, name);
+      writeName(writer, value);
+      writer.u53(revision);
+    }
+    return writer.take();
+  }
+
+  /** The inverse of {@link encode}. Throws {@link CorruptError}. */
+  static decode(reader: ByteReader): Records {
+    const revision = reader.u53();
+    const byName = new Map<string, ClusterRecord>();
+    while (reader.remaining > 0) {
+      const record = { name: readName(reader), value: readName(reader), revision: reader.u53() };
+      if (record.revision > revision || byName.has(record.name)) throw new CorruptError("invalid cluster record");
+      byName.set(record.name, record);
+    }
+    return new Records(revision, byName);
+  }
+
+  /** The contribution to the state hash. Empty until the first record, so that older builds compute the same hash. */
+  hashNumbers(): readonly number[] {
+    return this.revision === 0 ? [] : [this.revision, (this.checksum ??= crc32(this.encode()))];
+  }
+}
