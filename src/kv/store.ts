@@ -71,6 +71,10 @@ export class Store implements StateMachine {
     return this.state.level;
   }
 
+  get settings(): StoreState["settings"] {
+    return (this.underWay?.before.mark ?? this.state).settings;
+  }
+
   get rules(): Rules {
     return this.underWay === null ? this.state.rules : this.underWay.before.mark.rules;
   }

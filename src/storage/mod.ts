@@ -1,4 +1,5 @@
 export * from "./storage.ts";
+export { BackupEncoder, BackupFile, type MissingSpace } from "./backup_file.ts";
 export { openDataDirectory, snapshotsDirectory, type DataDirectory } from "./data_directory.ts";
 export { directoryInUse, lockDirectory, lockUsedDirectory, type DirectoryLock } from "./directory_lock.ts";
 export { decodeIdentity, hasIdentity, readIdentity, type Identity, type Owner } from "./identity.ts";
@@ -9,7 +10,7 @@ export { openFileBytes } from "./files.ts";
 export type { FileBytes } from "./files.ts";
 export { MemorySnapshots } from "./memory_snapshots.ts";
 export { GroupCommitStorage } from "./group_commit.ts";
-export { replaceDirectory } from "./replaced_directory.ts";
+export { freePath, replaceDirectory, resumeReplacement } from "./replaced_directory.ts";
 export { createRestoredDirectory, type RestoredGroup } from "./restored_directory.ts";
 export { DigestCheck, SavedSnapshot, SavedSnapshotEncoder, type SavedFacts } from "./saved_snapshot.ts";
 export { openSnapshotFiles } from "./snapshot_files.ts";

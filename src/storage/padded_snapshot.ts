@@ -10,27 +10,28 @@ import type { FileBytes } from "./files.ts";
 
 /** "prpd". */
 const magic = 0x70727064;
-const sectorBytes = 512;
+export const sectorBytes = 512;
 const digestBytes = 32;
-const markBytes = 8;
+export const paddingMarkBytes = 8;
 
-/** What follows a saved snapshot of so many bytes, up to the digest. */
-export function paddingAfter(savedBytes: number): Uint8Array {
-  const filled = (savedBytes + markBytes) % sectorBytes;
+/** The padding between the first `savedBytes` of a file and its digest. The saved snapshot ends at `snapshotEnd`. */
+export function paddingAfter(savedBytes: number, snapshotEnd = savedBytes): Uint8Array {
+  const filled = (savedBytes + paddingMarkBytes) % sectorBytes;
   const zeros = filled === 0 ? 0 : sectorBytes - filled;
-  const writer = new ByteWriter(zeros + markBytes);
+  const writer = new ByteWriter(zeros + paddingMarkBytes);
   writer.bytes(new Uint8Array(zeros));
   writer.u32(magic);
-  writer.u32(zeros + markBytes + digestBytes);
+  // Only a backup can exceed 32 bits here. Its manifest has the true offsets.
+  writer.u32(Math.min(savedBytes - snapshotEnd + zeros + paddingMarkBytes + digestBytes, 0xffff_ffff));
   return writer.take();
 }
 
 /** The saved snapshot in `file`, whether something follows it or not. */
 export function withoutPadding(file: FileBytes): FileBytes {
-  const markAt = file.size - digestBytes - markBytes;
+  const markAt = file.size - digestBytes - paddingMarkBytes;
   if (markAt < 0 || file.size % sectorBytes !== digestBytes) return file;
-  const mark = new ByteReader(file.read({ position: markAt, length: markBytes }));
-  if (mark.remaining < markBytes || mark.u32() !== magic) return file;
+  const mark = new ByteReader(file.read({ position: markAt, length: paddingMarkBytes }));
+  if (mark.remaining < paddingMarkBytes || mark.u32() !== magic) return file;
   const size = file.size - mark.u32();
   return size < 0 ? file : { size, read: (range) => file.read(range), close: () => file.close() };
 }

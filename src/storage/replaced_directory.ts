@@ -1,52 +1,99 @@
-/** Puts one data directory in the place of another, which stays whole under a name of its own. */
-import { chownSync, existsSync, readdirSync, renameSync, rmSync, statSync } from "node:fs";
+/** Replaces the contents of a data directory and keeps the old files. Works on a mount point too. */
+import { cpSync, existsSync, mkdirSync, renameSync, rmdirSync, rmSync } from "node:fs";
 import { dirname, join } from "node:path";
-import { ProaError } from "../lib/errors.ts";
-import { hasCode } from "../lib/system_errors.ts";
-import { explainingFileErrors, syncDirectory } from "./files.ts";
+import { errorCode } from "../lib/system_errors.ts";
+import { lockFile } from "./directory_lock.ts";
+import { explainingFileErrors, namesIn, syncDirectory } from "./files.ts";
+import { identityFile } from "./identity.ts";
+import { copyOwner, isStoreFile } from "./restored_directory.ts";
+
+/** Subdirectories of the data directory. Their presence records how far a replacement in place has come. */
+const building = "recovery.new";
+const ready = "recovery.ready";
+const outgoing = "recovery.outgoing";
+const old = "recovery.old";
 
 /**
- * Makes the new directory by `create`, beside `directory` and so on the same disk, and then exchanges them. Returns the path
- * under which the old one stays. Throws what `create` throws, and a `ProaError`, LOCAL_RESOURCE or DISK_FAILED, where the
- * system refuses to rename; then `directory` is as it was.
+ * Builds the new directory with `create` and exchanges the two. The entries named in `carried` stay with the node.
+ * Returns where the old files are: beside `directory`, or inside it if it is a mount point or its parent is read-only.
+ * Throws what `create` throws, LOCAL_RESOURCE or DISK_FAILED.
  */
-export function replaceDirectory(directory: string, create: (path: string) => void): string {
-  const fresh = freePath(`${directory}.new`);
+export function replaceDirectory(
+  directory: string,
+  create: (path: string) => void,
+  carried: readonly string[] = [],
+): string {
+  return explainingFileErrors(`replace ${directory}`, () => {
+    const inside = join(directory, building);
+    const beside = freePath(`${directory}.new`);
+    rmSync(inside, { recursive: true, force: true });
+    create(inside);
+    try {
+      renameSync(inside, beside);
+    } catch (error) {
+      if (!["EXDEV", "EACCES", "EPERM", "EROFS"].includes(errorCode(error) ?? "")) throw error;
+      copyOwner(directory, inside);
+      mkdirSync(join(directory, outgoing), { recursive: true, mode: 0o700 });
+      syncDirectory(directory);
+      renameSync(inside, join(directory, ready));
+      syncDirectory(directory);
+      return exchangeInPlace(directory);
+    }
+    try {
+      for (const name of carried.filter((one) => existsSync(join(directory, one))))
+        cpSync(join(directory, name), join(beside, name), { recursive: true });
+      copyOwner(directory, beside);
+      return exchange(directory, beside);
+    } finally {
+      rmSync(beside, { recursive: true, force: true });
+    }
+  });
+}
+
+/** Completes a replacement in place that a crash interrupted, if there is one. The caller holds the lock. */
+export function resumeReplacement(directory: string): void {
+  if (existsSync(join(directory, ready)))
+    explainingFileErrors(`replace ${directory}`, () => exchangeInPlace(directory));
+}
+
+function exchange(directory: string, fresh: string): string {
   const kept = freePath(`${directory}.old`);
-  create(fresh);
+  renameSync(directory, kept);
   try {
-    giveOwner(directory, fresh);
-    explainingFileErrors(`rename ${directory} to ${kept}`, () => {
-      renameSync(directory, kept);
-      try {
-        renameSync(fresh, directory);
-      } catch (error) {
-        renameSync(kept, directory);
-        throw error;
-      }
-      syncDirectory(dirname(directory));
-    });
+    renameSync(fresh, directory);
   } catch (error) {
-    rmSync(fresh, { recursive: true, force: true });
-    if (!(error instanceof ProaError && hasCode(error.cause, "EBUSY"))) throw error;
-    throw new ProaError("LOCAL_RESOURCE", `Cannot rename ${directory}: it is a mount point`, {
-      hint: "nothing was changed: copy what is in it to a directory of another name, and use that",
-      cause: error,
-    });
+    renameSync(kept, directory);
+    throw error;
   }
+  syncDirectory(dirname(directory));
   return kept;
 }
 
-/** What root makes is to belong to the user that owns `old`, or the node could not start on it. */
-function giveOwner(old: string, fresh: string): void {
-  const { uid, gid } = statSync(old);
-  if (statSync(fresh).uid === uid) return;
-  for (const name of ["", ...readdirSync(fresh, { recursive: true, encoding: "utf8" })])
-    chownSync(join(fresh, name), uid, gid);
+/** The old identity leaves first and the new one arrives last, so no node starts on a mixture. Idempotent. */
+function exchangeInPlace(directory: string): string {
+  const kept = freePath(join(directory, old));
+  const [from, to] = [join(directory, ready), join(directory, outgoing)];
+  if (existsSync(to)) {
+    moveFiles(directory, to, (name) => name === identityFile);
+    moveFiles(directory, to, isStoreFile);
+    renameSync(to, kept);
+    syncDirectory(directory);
+  }
+  rmSync(join(from, lockFile), { force: true }); // the lock that the caller holds must stay in place
+  moveFiles(from, directory, (name) => name !== identityFile);
+  moveFiles(from, directory, () => true);
+  rmdirSync(from);
+  return kept;
 }
 
-/** `path`, or the first of `path2`, `path3`, … at which nothing is. */
-function freePath(path: string): string {
+function moveFiles(from: string, to: string, isMoved: (name: string) => boolean): void {
+  for (const name of namesIn(from).filter(isMoved)) renameSync(join(from, name), join(to, name));
+  syncDirectory(to);
+  syncDirectory(from);
+}
+
+/** The first of `path`, `path2`, `path3`, … that does not exist. */
+export function freePath(path: string): string {
   for (let number = 1; ; number++) {
     const candidate = number === 1 ? path : `${path}${number}`;
     if (!existsSync(candidate)) return candidate;

@@ -2,16 +2,17 @@
  * Makes the data directory of a node whose log begins with a snapshot of another cluster. `identity.json` comes last: without
  * it no node starts on a directory that has a group, so one that was left half done is never taken for a node of anything.
  */
-import { existsSync, rmSync } from "node:fs";
+import { chownSync, existsSync, rmSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { ProaError } from "../lib/errors.ts";
 import type { GroupId, Index, Membership, Term } from "../raft/mod.ts";
 import { snapshotsDirectory } from "./data_directory.ts";
 import type { DirectoryLocation } from "./directory_lock.ts";
 import { createDirectory, explainingFileErrors, namesIn } from "./files.ts";
-import { encodeIdentity, newDirectoryNumber, writeIdentity, type Owner } from "./identity.ts";
+import { encodeIdentity, identityFile, newDirectoryNumber, writeIdentity, type Owner } from "./identity.ts";
 import { openSnapshotFiles } from "./snapshot_files.ts";
 import { openSqliteStorage } from "./sqlite.ts";
+import { databaseFile } from "./sqlite_database.ts";
 
 export interface Restoring extends RestoredGroup {
   readonly owner: Owner;
@@ -41,16 +42,35 @@ export function createRestoredDirectory({ runtime, directory }: DirectoryLocatio
     createDirectory(directory);
     try {
       fill({ runtime, directory }, restoring);
+      if (existed) copyOwner(directory, directory);
     } catch (error) {
-      for (const name of namesIn(directory)) rmSync(join(directory, name), { recursive: true, force: true });
+      for (const name of usedNames(directory)) rmSync(join(directory, name), { recursive: true, force: true });
       if (!existed) rmSync(directory, { recursive: true, force: true });
       throw error;
     }
   });
 }
 
+/** Whether an entry of a data directory belongs to the log, the snapshots or the identity. */
+export function isStoreFile(name: string): boolean {
+  return name === snapshotsDirectory || name.startsWith(databaseFile) || name.startsWith(identityFile);
+}
+
+/** Gives files that root created under `path` to the owner of `model`, who could not start a node on them otherwise. */
+export function copyOwner(model: string, path: string): void {
+  const { uid, gid } = statSync(model);
+  const status = statSync(path);
+  if (status.uid === 0 && uid !== 0) chownSync(path, uid, gid);
+  if (status.isDirectory()) for (const name of usedNames(path)) copyOwner(model, join(path, name));
+}
+
+/** The entries of a directory, except the one that a freshly formatted volume has. */
+function usedNames(directory: string): readonly string[] {
+  return namesIn(directory).filter((name) => name !== "lost+found");
+}
+
 function refuseUsed(directory: string): void {
-  if (namesIn(directory).length === 0) return;
+  if (usedNames(directory).length === 0) return;
   throw new ProaError("DATA_FOREIGN", `Cannot restore to ${directory}: it is not empty`, {
     hint: "a snapshot is restored to a directory that is empty or does not exist; no data is ever overwritten",
   });

@@ -29,6 +29,12 @@ export interface SavedFacts extends SnapshotId {
   readonly savedAt: string;
   /** The version of proa that wrote it. */
   readonly version: string;
+  /** The name of the space. Files of older builds lack this field and the following ones. */
+  readonly space?: string;
+  /** How many further spaces the store lists. Only `default` lists any. */
+  readonly otherSpaces?: number;
+  /** How many users the store holds. */
+  readonly users?: number;
 }
 
 /** "prsv". */
@@ -99,6 +105,11 @@ export class SavedSnapshot {
     return this.decoder.meta;
   }
 
+  /** The length of the file without padding. */
+  get fileBytes(): number {
+    return this.file.size;
+  }
+
   /** Of the image. */
   get bytes(): number {
     return this.decoder.bytes;
@@ -107,18 +118,7 @@ export class SavedSnapshot {
   /** Reads everything once, and returns the digest in hexadecimal digits: no other snapshot has it. Throws {@link CorruptError}. */
   verify(): string {
     this.decoder.verify(); // first, because it says where the damage is
-    const { file } = this;
-    const hash = createHash("sha256");
-    const end = file.size - digestBytes;
-    for (let position = 0; position < end;) {
-      const bytes = file.read({ position, length: Math.min(readBytes, end - position) });
-      hash.update(bytes);
-      position += bytes.length;
-    }
-    const found = file.read({ position: end, length: digestBytes });
-    const digest = hash.digest("hex");
-    if (Buffer.from(found).toString("hex") !== digest) throw new CorruptError("the file does not match its digest");
-    return digest;
+    return verifyDigest(this.file);
   }
 
   /** The bytes of the image, as {@link SnapshotDecoder.readAll} has them. */
@@ -129,6 +129,18 @@ export class SavedSnapshot {
   close(): void {
     this.decoder.close();
   }
+}
+
+/** Checks the SHA-256 at the end of `file`, and returns it in hexadecimal. Throws {@link CorruptError}. */
+export function verifyDigest(file: FileBytes): string {
+  const hash = createHash("sha256");
+  const end = file.size - digestBytes;
+  for (let position = 0; position < end; position += readBytes)
+    hash.update(file.read({ position, length: Math.min(readBytes, end - position) }));
+  const found = file.read({ position: end, length: digestBytes });
+  const digest = hash.digest("hex");
+  if (Buffer.from(found).toString("hex") !== digest) throw new CorruptError("the file does not match its digest");
+  return digest;
 }
 
 /** Checks a file that arrives in pieces against its digest, which ends it. Constant in memory. */

@@ -4,7 +4,9 @@ import { existsSync, realpathSync } from "node:fs";
 import { resolve } from "node:path";
 import type { Context } from "../../context.ts";
 import { canAsk, isYes } from "../../input/yes.ts";
+import { err } from "../../output/output.ts";
 import { certaintyFacts, certaintyText } from "../snapshot/certainty.ts";
+import { copyImage } from "../snapshot/contents.ts";
 import { readSurvivors, type SpaceSurvivor, type Survivor } from "../snapshot/survivor.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
 import { quoteLine } from "../../../src/lib/shell_quote.ts";
@@ -15,11 +17,12 @@ import {
   createRestoredDirectory,
   lockDirectory,
   lockUsedDirectory,
+  type MissingSpace,
   replaceDirectory,
+  resumeReplacement,
   type RestoredGroup,
 } from "../../../src/storage/mod.ts";
 
-const sliceBytes = 256 * 1024;
 /** The cluster name of a node that is started without `--cluster`. */
 const clusterDefault = "proa";
 
@@ -34,12 +37,16 @@ export async function recoverNode({ data, servers, yes }: RecoverRequest, { runt
   const directory = existsSync(path) ? realpathSync(path) : path; // a link goes on to lead to the node's data
   let lock = lockUsedDirectory({ runtime, directory }); // no node starts on it while the question is open
   try {
+    resumeReplacement(directory);
     const { survivor, spaces } = readSurvivors(runtime, directory, { isLocked: lock !== null, isWanted: () => true });
     refuseEmpty(survivor, data);
     const self = addressOf(survivor, { directory, data, servers });
     const risk = riskOf(survivor, spaces);
-    if (yes) output.note(risk);
-    else await confirm(risk, { data, servers, isAskable: canAsk(output) });
+    const contents = spacesFacts(survivor, spaces);
+    if (!yes) await confirm(risk, { data, servers, isAskable: canAsk(output) });
+    else if (contents.missing.length > 0 && output.mode === "table")
+      err(`${risk}\n`); // even with --quiet
+    else output.note(risk);
 
     lock ??= lockDirectory({ runtime, directory });
     const clusterId = randomBytes(16).toString("hex"); // two survivors never make the same cluster
@@ -49,7 +56,7 @@ export async function recoverNode({ data, servers, yes }: RecoverRequest, { runt
       lock?.release(); // Windows renames no directory with an open file in it, nor one on which a node has started since
       lock = null;
     });
-    confirmDone(survivor, { data, directory, kept, clusterId, self }, output);
+    confirmDone(survivor, { data, directory, kept, clusterId, self, contents }, output);
   } finally {
     lock?.release();
   }
@@ -69,7 +76,7 @@ function clusterOfOne(
     ...from.last,
     membership,
     copyImage: (append) => {
-      copyImage(from, append);
+      copyImage(from.store, append);
     },
   });
   const whole = spaces.filter((one) => one.survivor.last.index > 0);
@@ -81,6 +88,26 @@ function clusterOfOne(
   };
 }
 
+interface SpacesFacts {
+  readonly spaces: readonly Readonly<Record<string, unknown>>[];
+  readonly missing: readonly MissingSpace[];
+}
+
+function spacesFacts({ store }: Survivor, spaces: readonly SpaceSurvivor[]): SpacesFacts {
+  const kept = spaces.filter(({ survivor }) => survivor.last.index > 0);
+  return {
+    spaces: kept.map(({ space, survivor }) => ({
+      space: space.name,
+      revision: survivor.store.revision,
+      keys: survivor.store.keyCount,
+      ...certaintyFacts(survivor),
+    })),
+    missing: store.spaces.list
+      .filter(({ id }) => !kept.some(({ space }) => space.id === id))
+      .map(({ name }) => ({ space: name, reason: "this node has no data of it" })),
+  };
+}
+
 interface Recovered {
   /** As it was typed. */
   readonly data: string;
@@ -89,6 +116,7 @@ interface Recovered {
   readonly kept: string;
   readonly clusterId: string;
   readonly self: Server;
+  readonly contents: SpacesFacts;
 }
 
 function confirmDone(survivor: Survivor, made: Recovered, output: Context["output"]): void {
@@ -108,6 +136,7 @@ function confirmDone(survivor: Survivor, made: Recovered, output: Context["outpu
     index: last.index,
     keys: store.keyCount,
     ...certaintyFacts(survivor),
+    ...made.contents,
     next,
   };
   output.confirmation(
@@ -189,15 +218,6 @@ async function confirm(
   }
   if (await isYes(`${risk}\nMake a new cluster of this node alone?`)) return;
   throw new ProaError("USAGE", `Cannot recover ${data}: the answer was not yes`, { hint });
-}
-
-function copyImage({ store }: Survivor, append: (slice: Uint8Array) => void): void {
-  const image = store.image();
-  try {
-    for (let slice = image.next(sliceBytes); slice !== null; slice = image.next(sliceBytes)) append(slice);
-  } finally {
-    image.close();
-  }
 }
 
 function startCommand(

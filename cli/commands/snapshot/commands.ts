@@ -7,14 +7,15 @@ import { choice, text } from "../../parser/values.ts";
 const save = command({
   path: ["snapshot", "save"],
   inSpace: true,
-  summary: "Save the whole store to a file, while the cluster serves",
+  summary: "Save a backup of the whole cluster to a file",
   description:
-    "Keys, values, revisions and history as they were at one moment: every write that was acknowledged before the call is in it. One node is asked, and goes on. " +
-    "FILE appears, or replaces the one that was there, once all of it has arrived, matches its digest and is on disk. " +
-    "A pipe or a device, such as >(gzip > backup.gz), a named pipe or /dev/stdout, is written to as it is: read the exit status before you trust what arrived. " +
-    "--timeout is how long a node may take to begin, and to go on, not for the whole file. A cluster that has lost its majority is saved with --consistency stale, node by node. " +
-    "With --data a node that does not run is read from its directory, which stays as it is: its newest snapshot and all of its log. The answer says up to where that was committed, and " +
-    "what follows. Where something on the disk cannot be read, the rest is saved, and the command says what is left out and exits with 9.",
+    "The file holds all spaces, users and settings, with every write that was acknowledged before the call. With --space it holds that space only. " +
+    "A space that is unavailable is named, the others are saved, and the command exits with 3. " +
+    "FILE is replaced only after all data has arrived, matches its digest and is on disk. " +
+    "A pipe or a device is written to directly: check the exit status before you trust the output. " +
+    "--timeout limits the wait for each space and each pause, not the whole transfer. Use --consistency stale if the cluster has lost its majority. " +
+    "--data reads the newest snapshot and the whole log of a stopped node, and reports how much of it is known to be committed. " +
+    "It exits with 5 if the node did not host every space, and with 9 if corrupt entries were left out.",
   args: { file: required(text, "a file, a pipe or a device; - is stdout") },
   options: {
     consistency: optionOr(
@@ -41,24 +42,21 @@ const save = command({
     { command: "proa snapshot save --all backup/", does: "backup/default.snapshot, and one for each other space" },
     { command: "curl -OJ http://127.0.0.1:5001/v1/snapshot", does: "the same file by HTTP" },
   ],
-  run: async ({ args, options: { all, ...options } }, context) =>
-    all
-      ? (await import("./save_all.ts")).saveAll({ ...args, ...options }, context)
-      : (await import("./save.ts")).saveSnapshot({ ...args, ...options }, context),
+  run: async ({ args, options }, context) => (await import("./save.ts")).saveSnapshot({ ...args, ...options }, context),
 });
 
 const info = command({
   path: ["snapshot", "info"],
-  summary: "Check a saved snapshot, and show what it holds",
+  summary: "Verify a backup and list its spaces, users and settings",
   description:
     "Reads all of it, and checks every checksum and the digest. Exits with 9 when a byte is damaged or missing, and says where.",
   args: { file: required(text, "a file that snapshot save wrote, also compressed with gzip or zstd") },
   options: {},
   examples: [
-    { command: "proa snapshot info backup.snapshot", does: "is it whole, and of when is it" },
+    { command: "proa snapshot info backup.snapshot", does: "verify a file" },
     { command: "proa snapshot info backup.snapshot --json | jq .revision", does: "for a script" },
   ],
-  run: async ({ args }, context) => (await import("./files.ts")).showSnapshot(args, context),
+  run: async ({ args }, context) => (await import("./info.ts")).showSnapshot(args, context),
 });
 
 const { id, servers, members, observers, data, cluster } = nodeSettingFlags;
@@ -67,11 +65,10 @@ const restore = command({
   path: ["snapshot", "restore"],
   summary: "Make the data directory of a node of a new cluster from a saved snapshot",
   description:
-    "Once for each node, from the same file and with the same server list; then start the nodes as usual. Keys, revisions, history, settings and the answers to requests with an id " +
-    "are those of the snapshot, and revisions go on from there. The new cluster has an id of its own, made of the file, the name, the members and --token, " +
-    "so that its nodes find each other and the old cluster refuses them. Restore the same file for the same members a second time only with another --token. " +
-    "The directory must be empty or missing; a file that is damaged is refused. " +
-    "FILE may be the directory that save --all wrote: then the new cluster has all of its spaces.",
+    "Run it once for each node, with the same file and server list, then start the nodes. It restores all spaces with their keys, history and leases, " +
+    "and the users and settings. Spaces that the backup lacks are named. The new cluster's id is derived from the file, the name, the members and --token, " +
+    "so use a different --token to restore the same file for the same members again. " +
+    "The data directory must be empty or missing. FILE may also be a directory that save --all wrote.",
   args: { file: required(text, "a file that snapshot save wrote, also compressed with gzip or zstd") },
   options: {
     id,
@@ -81,9 +78,7 @@ const restore = command({
     data,
     cluster,
     token: optionOr("text", text, "", "tells two clusters apart that are made of the same file, the same on all nodes"),
-    withoutAuth: flag(
-      "let everybody in until proa auth enable, where nobody knows a password of root any more; users and roles stay",
-    ),
+    withoutAuth: flag("disable authentication, for a lost root password; users and roles are kept"),
     config: option("file", text, "a file with the settings of the node, see proa help config", {
       defaultText: "$PROA_CONFIG",
     }),
@@ -104,7 +99,7 @@ const restore = command({
     },
   ],
   run: async ({ args, options }, context) =>
-    (await import("./files.ts")).restoreSnapshot({ ...args, ...options }, context),
+    (await import("./restore.ts")).restoreSnapshot({ ...args, ...options }, context),
 });
 
 export const snapshotCommands = [save, info, restore] as const;

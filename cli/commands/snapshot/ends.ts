@@ -33,6 +33,6 @@ export class SnapshotEnds implements FileBytes {
   }
 
   close(): void {
-    // nothing is open
+    this.first.length = 0;
   }
 }

@@ -30,3 +30,12 @@ export function snapshotFacts({ facts, bytes }: SavedSnapshot): SnapshotFacts {
     version,
   };
 }
+
+export function sizeText({ revision, keys, bytes }: SnapshotFacts): string {
+  return `revision ${String(revision)}, ${String(keys)} keys, ${String(bytes)} bytes`;
+}
+
+/** The file of a space in a directory that `snapshot save --all` writes. */
+export function spaceFileName(space: string): string {
+  return `${space}.snapshot`;
+}

@@ -1,144 +1,204 @@
-/** What `proa snapshot save` does: takes a snapshot in as fast as it comes, and believes it only as a whole. */
+/** `proa snapshot save`: writes every space that is available, and names those that are not. */
+import { existsSync, mkdirSync, realpathSync, renameSync } from "node:fs";
+import { join } from "node:path";
 import type { Context } from "../../context.ts";
-import { timeoutMsDefault } from "../../context.ts";
-import { clientOf } from "../../client/client.ts";
 import { OutputStream } from "../../output/output_stream.ts";
 import { WholeFile } from "../../output/whole_file.ts";
-import { classifyFetchFailure } from "../../../src/client/http/fetch_failure.ts";
-import { ProaError } from "../../../src/lib/errors.ts";
-import { DigestCheck, openFileBytes, SavedSnapshot } from "../../../src/storage/mod.ts";
+import { usageError } from "../../parser/usage_error.ts";
+import { clusterSource } from "./download.ts";
 import { SnapshotEnds } from "./ends.ts";
-import { rescueOf } from "./rescue.ts";
-import { snapshotFacts } from "./facts.ts";
+import { sizeText, snapshotFacts, spaceFileName } from "./facts.ts";
+import { directorySource } from "./rescue.ts";
+import type { ReadReport, SnapshotSource } from "./source.ts";
+import { CorruptError, ProaError } from "../../../src/lib/errors.ts";
+import {
+  BackupEncoder,
+  BackupFile,
+  freePath,
+  type MissingSpace,
+  openFileBytes,
+  SavedSnapshot,
+} from "../../../src/storage/mod.ts";
+import { defaultSpace } from "../../../src/wire/mod.ts";
 
 export interface SaveRequest {
   readonly file: string;
   readonly consistency: "linearizable" | "stale";
-  /** The directory of a node that does not run, to be read in the place of a running one. */
+  /** The directory of a stopped node, to be read instead of a running cluster. */
   readonly data: string | undefined;
+  /** Whether `file` is a directory that gets one file per space. */
+  readonly all: boolean;
 }
 
-/** Hands on the bytes of a snapshot. */
-type Source = (take: (bytes: Uint8Array) => void) => Promise<void>;
-
-const doing = "save a snapshot";
-
-export async function saveSnapshot(request: SaveRequest, context: Context): Promise<void> {
-  const { facts, text, isStdout, assertComplete } = await saveOne(request, context);
-  if (isStdout) context.output.note(text);
-  else context.output.confirmation(facts, text);
-  assertComplete();
+interface SavedSpace {
+  readonly space: string;
+  readonly snapshot: SavedSnapshot;
+  readonly report: ReadReport | null;
 }
 
-/** What became of one space. */
-export interface Saved {
-  readonly facts: Readonly<Record<string, unknown>>;
-  readonly text: string;
-  readonly isStdout: boolean;
-  /** Throws DATA_CORRUPT where something of it could not be read. */
-  readonly assertComplete: () => void;
+interface Outcome {
+  readonly saved: [SavedSpace, ...SavedSpace[]];
+  readonly missing: MissingSpace[];
 }
 
-/** Saves the space of the context, and leaves what to say of it to the caller. */
-export async function saveOne({ file, consistency, data }: SaveRequest, context: Context): Promise<Saved> {
+export async function saveSnapshot({ file, consistency, data, all }: SaveRequest, context: Context): Promise<void> {
+  const { space } = context.globals;
+  if (all && space !== null && space !== context.env["PROA_SPACE"])
+    throw usageError("snapshot save", "--all and --space exclude each other");
   if (data !== undefined && consistency === "stale") {
     throw new ProaError("USAGE", "Cannot save from a directory with --consistency: no node is asked", {
       hint: "leave out --consistency, or --data",
     });
   }
-  const rescue = data === undefined ? null : rescueOf(data, context.globals.space ?? "default", context);
-  const source: Source = (take) =>
-    rescue === null ? receive(consistency, context, take) : Promise.resolve(rescue.write(take));
-  const stream = await OutputStream.open(file, context.deadline);
-  const saved = await (stream === null ? saveToFile(file, source) : saveToStream(stream, source));
-  const facts = snapshotFacts(saved);
-  saved.close();
-  const { revision, keys, bytes } = facts;
-  const isStdout = stream?.isStdout === true;
-  const text = `saved revision ${String(revision)}, ${String(keys)} keys, ${String(bytes)} bytes${isStdout ? "" : ` to ${file}`}`;
-  return {
-    facts: { file, ...facts, ...rescue?.facts },
-    text: rescue === null ? text : `${text}\n${rescue.text}`,
-    isStdout,
-    assertComplete: () => rescue?.assertComplete(file),
-  };
+  const only = all ? null : space;
+  const source = data === undefined ? clusterSource(consistency, context) : directorySource(data, only, context);
+  const { saved, missing } = await (all ? saveToDirectory(file, source, context) : saveToFile(file, source, context));
+  const corruption = saved.find(({ report }) => report?.corruption)?.report?.corruption;
+  if (corruption) throw corruption;
+  if (missing.length === 0) return;
+  const elsewhere = data === undefined ? "--consistency stale" : "--data and the directory of another node";
+  throw new ProaError(
+    data === undefined ? "NO_QUORUM" : "NOT_FOUND",
+    `The backup is incomplete: it lacks these spaces: ${missing.map((one) => one.space).join(", ")}`,
+    { hint: `everything else was saved; to save a missing space, try --space NAME with ${elsewhere}` },
+  );
 }
 
-async function saveToFile(file: string, source: Source): Promise<SavedSnapshot> {
-  const target = new WholeFile(file);
-  try {
-    await source((bytes) => {
+async function saveToFile(file: string, source: SnapshotSource, context: Context): Promise<Outcome> {
+  const { output, globals } = context;
+  const target = (await OutputStream.open(file, context.deadline)) ?? new WholeFile(file);
+  const encoder = new BackupEncoder();
+  const save = async (space: string): Promise<SavedSpace> => {
+    const saved = await readSpace(source, space, (bytes) => {
       target.append(bytes);
+      encoder.update(bytes);
     });
-    target.commit();
-  } finally {
-    target.abort();
-  }
-  return new SavedSnapshot(openFileBytes(file));
-}
-
-async function saveToStream(stream: OutputStream, source: Source): Promise<SavedSnapshot> {
-  const ends = new SnapshotEnds();
+    encoder.endSpace(space);
+    return saved;
+  };
+  let outcome: Outcome;
+  let previous: string | undefined;
   try {
-    await source((bytes) => {
-      stream.append(bytes);
-      ends.append(bytes);
-    });
+    outcome =
+      globals.space === null
+        ? await saveSpaces(source, save, context, encoder)
+        : { saved: [await save(globals.space)], missing: [] };
+    target.append(encoder.finish());
+    if (target instanceof WholeFile) {
+      previous = keepIfMoreComplete(file, outcome);
+      target.commit();
+    }
   } finally {
-    stream.close();
+    if (target instanceof WholeFile) target.abort();
+    else target.close();
   }
-  return new SavedSnapshot(ends);
+  const { saved, missing } = outcome;
+  const [main, ...others] = saved;
+  const isStdout = target instanceof OutputStream && target.isStdout;
+  const { users } = main.snapshot.facts;
+  const text = [
+    savedText(main, isStdout ? "" : ` to ${file}`),
+    ...others.map((one) => savedText(one, ` of the space ${one.space}`)),
+    ...(users === undefined || users === 0 ? [] : [`saved ${String(users)} users, their roles, and the settings`]),
+    ...(previous === undefined ? [] : [`kept the previous file as ${previous}: it has a space that this one lacks`]),
+  ].join("\n");
+  if (globals.space !== null)
+    output.note(`only the space ${globals.space} is saved; with no space selected, the file holds the whole cluster`);
+  if (isStdout) output.note(text);
+  else {
+    const spaces = saved.map((one) => ({ space: one.space, ...factsOf(one) }));
+    output.confirmation({ file, ...factsOf(main), spaces, missing, user_count: users, previous }, text);
+  }
+  return outcome;
 }
 
-/** Hands on what one node sends. Throws unless it was whole. */
-async function receive(
-  consistency: SaveRequest["consistency"],
-  context: Context,
-  take: (bytes: Uint8Array) => void,
-): Promise<void> {
-  const check = new DigestCheck();
-  await clientOf(context).read({
-    method: "GET",
-    path: `/v1/snapshot?consistency=${consistency}`,
-    doing,
-    take: async (body, endpoint) => {
-      for await (const bytes of piecesOf(body, { endpoint, pauseMs: context.globals.timeoutMs ?? timeoutMsDefault })) {
-        check.update(bytes);
-        take(bytes);
-      }
-      if (!check.isWhole()) throw brokenOff(endpoint, "what it sent does not match its digest");
-    },
-  });
-}
-
-/** Throws UNREACHABLE when the node breaks off, or pauses for longer than `pauseMs`. */
-async function* piecesOf(
-  body: ReadableStream<Uint8Array>,
-  { endpoint, pauseMs }: { readonly endpoint: string; readonly pauseMs: number },
-): AsyncIterable<Uint8Array> {
-  const reader = body.getReader();
-  const late = new AbortController();
-  for (;;) {
-    const timer = setTimeout(() => {
-      late.abort();
-      void reader.cancel();
-    }, pauseMs);
+async function saveToDirectory(directory: string, source: SnapshotSource, context: Context): Promise<Outcome> {
+  mkdirSync(directory, { recursive: true });
+  const fileOf = (space: string): string => join(directory, spaceFileName(space));
+  const save = async (space: string): Promise<SavedSpace> => {
+    const target = new WholeFile(fileOf(space));
     try {
-      const { done, value } = await reader.read();
-      if (late.signal.aborted) throw brokenOff(endpoint, `it sent nothing for ${String(pauseMs)} ms`);
-      if (done) return;
-      yield value;
-    } catch (error) {
-      if (error instanceof ProaError) throw error;
-      throw brokenOff(endpoint, classifyFetchFailure(error).reason);
+      const saved = await readSpace(source, space, (bytes) => {
+        target.append(bytes);
+      });
+      target.commit();
+      return saved;
     } finally {
-      clearTimeout(timer);
+      target.abort();
+    }
+  };
+  const { saved, missing } = await saveSpaces(source, save, context, null);
+  const spaces = saved.map((one) => ({ space: one.space, file: fileOf(one.space), ...factsOf(one) }));
+  const text = saved.map((one) => savedText(one, ` to ${fileOf(one.space)}`)).join("\n");
+  context.output.confirmation({ directory, spaces, missing }, text);
+  return { saved, missing };
+}
+
+/** Saves `default`, without which nothing can be restored, and then each other space that is available. */
+async function saveSpaces(
+  source: SnapshotSource,
+  save: (space: string) => Promise<SavedSpace>,
+  { output }: Context,
+  encoder: BackupEncoder | null,
+): Promise<Outcome> {
+  const outcome: Outcome = { saved: [await save(defaultSpace)], missing: [] };
+  const skip = (space: string, error: unknown): [] => {
+    if (!(error instanceof ProaError) || error.code === "LOCAL_RESOURCE") throw error; // the target has failed
+    const missing = { space, reason: error.message };
+    outcome.missing.push(missing);
+    encoder?.skipSpace(missing);
+    output.note(`the space ${space} is not saved: ${missing.reason}`);
+    return [];
+  };
+  if (outcome.saved[0].snapshot.facts.otherSpaces === 0) return outcome;
+  for (const space of await source.otherSpaces().catch((error: unknown) => skip("*", error))) {
+    try {
+      outcome.saved.push(await save(space));
+    } catch (error) {
+      skip(space, error);
     }
   }
+  return outcome;
 }
 
-function brokenOff(endpoint: string, reason: string): ProaError {
-  return new ProaError("UNREACHABLE", `Cannot ${doing}: ${endpoint} broke off (${reason})`, {
-    hint: "nothing was changed: try again, perhaps with a longer --timeout",
+async function readSpace(
+  source: SnapshotSource,
+  space: string,
+  take: (bytes: Uint8Array) => void,
+): Promise<SavedSpace> {
+  const ends = new SnapshotEnds();
+  const report = await source.read(space, (bytes) => {
+    take(bytes);
+    ends.append(bytes);
   });
+  const snapshot = new SavedSnapshot(ends);
+  snapshot.close();
+  return { space, snapshot, report };
+}
+
+/** An incomplete backup must not overwrite what may be the last copy of a space. Returns its new name. */
+function keepIfMoreComplete(file: string, { saved, missing }: Outcome): string | undefined {
+  if (missing.length === 0 || !existsSync(file)) return undefined;
+  const bytes = openFileBytes(file);
+  try {
+    const before = [...new BackupFile(bytes).others.keys()];
+    if (before.every((name) => saved.some(({ space }) => space === name))) return undefined;
+  } catch (error) {
+    if (error instanceof CorruptError) return undefined;
+    throw error;
+  } finally {
+    bytes.close();
+  }
+  const path = realpathSync(file);
+  const kept = freePath(`${path}.old`);
+  renameSync(path, kept);
+  return kept;
+}
+
+function factsOf({ snapshot, report }: SavedSpace): Readonly<Record<string, unknown>> {
+  return { ...snapshotFacts(snapshot), ...report?.facts };
+}
+
+function savedText({ snapshot, report }: SavedSpace, suffix: string): string {
+  return `saved ${sizeText(snapshotFacts(snapshot))}${suffix}${report === null ? "" : `\n${report.text}`}`;
 }

@@ -1,0 +1,70 @@
+/** Opens a backup for `snapshot info` and `snapshot restore`, and verifies it before anything in it is used. */
+import { statSync } from "node:fs";
+import { withPlainFile } from "./unpacked_file.ts";
+import { Store } from "../../../src/kv/mod.ts";
+import { CorruptError, ProaError } from "../../../src/lib/errors.ts";
+import { BackupFile, type MissingSpace, openFileBytes, type SavedSnapshot } from "../../../src/storage/mod.ts";
+
+const corruptHint =
+  "it is damaged or cut off, and nothing in it can be trusted: take another copy, or save a new one with proa snapshot save";
+const otherFileHint =
+  "name a file that proa snapshot save wrote, as a whole; proa kv import reads exports and what other stores write";
+
+/** Runs `work` on a verified file, which may be compressed. Throws USAGE or DATA_CORRUPT. */
+export function withBackup<T>(file: string, work: (backup: BackupFile, digest: string) => T): Promise<T> {
+  const status = statSync(file, { throwIfNoEntry: false });
+  if (status?.isFile() !== true) {
+    const reason = status === undefined ? "there is no such file" : "it is no file"; // the reader needs to seek
+    throw new ProaError("USAGE", `Cannot read ${file}: ${reason}`, {
+      hint: "name a file that proa snapshot save wrote",
+    });
+  }
+  return withPlainFile(file, (plain) => {
+    const bytes = openFileBytes(plain);
+    try {
+      const backup = new BackupFile(bytes);
+      return work(backup, backup.verify());
+    } catch (error) {
+      if (!(error instanceof CorruptError)) throw error;
+      throw new ProaError("DATA_CORRUPT", `Cannot use ${file}: ${error.message}`, {
+        hint: error.message.includes("not a snapshot") ? otherFileHint : corruptHint,
+        cause: error,
+      });
+    } finally {
+      bytes.close();
+    }
+  });
+}
+
+/** Builds the store, which checks what checksums cannot: key order, counts and the state hash. */
+export function storeOf(saved: SavedSnapshot): Store {
+  const store = new Store();
+  const sink = store.restore(saved.meta.index);
+  saved.readAll((piece) => {
+    sink.push(piece);
+  });
+  sink.finish();
+  return store;
+}
+
+/** The spaces that the store of `default` lists and `present` lacks, with the `recorded` reason if there is one. */
+export function missingSpaces(
+  { spaces }: Store,
+  present: ReadonlyMap<string, unknown>,
+  recorded: readonly MissingSpace[],
+): readonly MissingSpace[] {
+  return spaces.list
+    .filter(({ name }) => !present.has(name))
+    .map(({ name }) => recorded.find(({ space }) => space === name) ?? { space: name, reason: "it was not saved" });
+}
+
+/** The inverse of {@link storeOf}: passes the image of `store` to `append`, slice by slice. */
+export function copyImage(store: Store, append: (slice: Uint8Array) => void): void {
+  const sliceBytes = 256 * 1024;
+  const image = store.image();
+  try {
+    for (let slice = image.next(sliceBytes); slice !== null; slice = image.next(sliceBytes)) append(slice);
+  } finally {
+    image.close();
+  }
+}

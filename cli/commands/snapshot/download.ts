@@ -1,0 +1,85 @@
+/** Downloads saved snapshots from a running cluster and checks their digests. */
+import { clientOf } from "../../client/client.ts";
+import { type Context, timeoutMsDefault } from "../../context.ts";
+import type { SnapshotSource } from "./source.ts";
+import type { HttpClient } from "../../../src/client/http/client.ts";
+import { classifyFetchFailure } from "../../../src/client/http/fetch_failure.ts";
+import { ProaError } from "../../../src/lib/errors.ts";
+import { isRecord, parseJson } from "../../../src/lib/json.ts";
+import { DigestCheck } from "../../../src/storage/mod.ts";
+import { defaultSpace } from "../../../src/wire/mod.ts";
+
+const doing = "save a snapshot";
+
+export function clusterSource(consistency: "linearizable" | "stale", context: Context): SnapshotSource {
+  const pauseMs = context.globals.timeoutMs ?? timeoutMsDefault;
+  // Each space gets the full timeout, so that one without a quorum does not use up the time of the others.
+  const client = (space: string): HttpClient =>
+    clientOf({ ...context, globals: { ...context.globals, space } }, { deadline: performance.now() + pauseMs });
+  return {
+    otherSpaces: () => listSpaces(client(defaultSpace), consistency === "stale" ? "?consistency=stale" : ""),
+    async read(space, take) {
+      const check = new DigestCheck();
+      await client(space).read({
+        method: "GET",
+        path: `/v1/snapshot?consistency=${consistency}`,
+        doing,
+        take: async (body, endpoint) => {
+          for await (const bytes of piecesOf(body, { endpoint, pauseMs })) {
+            check.update(bytes);
+            take(bytes);
+          }
+          if (!check.isWhole()) throw brokenOff(endpoint, "what it sent does not match its digest");
+        },
+      });
+      return null;
+    },
+  };
+}
+
+async function listSpaces(client: HttpClient, query: string): Promise<readonly string[]> {
+  try {
+    const json = parseJson(
+      (await client.read({ method: "GET", path: `/v1/spaces${query}`, doing: "list spaces" })).body,
+    );
+    const spaces = isRecord(json) && Array.isArray(json["spaces"]) ? json["spaces"].filter(isRecord) : [];
+    return spaces.map(({ name }) => String(name)).filter((name) => name !== defaultSpace);
+  } catch (error) {
+    if (!(error instanceof ProaError)) throw error;
+    if (error.code === "UPGRADE_NEEDED") return []; // a build without spaces
+    if (error.code === "INVALID_REQUEST" && query !== "") return listSpaces(client, ""); // one without stale listings
+    throw error;
+  }
+}
+
+/** Throws UNREACHABLE when the node breaks off, or pauses for longer than `pauseMs`. */
+async function* piecesOf(
+  body: ReadableStream<Uint8Array>,
+  { endpoint, pauseMs }: { readonly endpoint: string; readonly pauseMs: number },
+): AsyncIterable<Uint8Array> {
+  const reader = body.getReader();
+  const late = new AbortController();
+  for (;;) {
+    const timer = setTimeout(() => {
+      late.abort();
+      void reader.cancel();
+    }, pauseMs);
+    try {
+      const { done, value } = await reader.read();
+      if (late.signal.aborted) throw brokenOff(endpoint, `it sent nothing for ${String(pauseMs)} ms`);
+      if (done) return;
+      yield value;
+    } catch (error) {
+      if (error instanceof ProaError) throw error;
+      throw brokenOff(endpoint, classifyFetchFailure(error).reason);
+    } finally {
+      clearTimeout(timer);
+    }
+  }
+}
+
+function brokenOff(endpoint: string, reason: string): ProaError {
+  return new ProaError("UNREACHABLE", `Cannot ${doing}: ${endpoint} broke off (${reason})`, {
+    hint: "nothing was changed: try again, perhaps with a longer --timeout",
+  });
+}

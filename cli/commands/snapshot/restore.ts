@@ -1,0 +1,163 @@
+/** `proa snapshot restore`: creates the data directory of one node of a new cluster from a backup. */
+import { createHash } from "node:crypto";
+import { existsSync, statSync } from "node:fs";
+import { join, resolve } from "node:path";
+import { configFileOf } from "../../config/config_file.ts";
+import type { NodeSettingValues, NodeValues } from "../../config/node_settings.ts";
+import { placesOf } from "../../config/places.ts";
+import { resolveNode } from "../../config/resolve.ts";
+import type { Context } from "../../context.ts";
+import { err } from "../../output/output.ts";
+import { copyImage, missingSpaces, storeOf, withBackup } from "./contents.ts";
+import { spaceFileName } from "./facts.ts";
+import type { Store } from "../../../src/kv/mod.ts";
+import { ProaError } from "../../../src/lib/errors.ts";
+import { formatHostPort } from "../../../src/local/server_list.ts";
+import { type EntryId, type GroupId, newMembership, type Membership } from "../../../src/raft/mod.ts";
+import {
+  createRestoredDirectory,
+  type MissingSpace,
+  type RestoredGroup,
+  type SavedSnapshot,
+} from "../../../src/storage/mod.ts";
+import { defaultSpace } from "../../../src/wire/mod.ts";
+
+export interface RestoreRequest extends Partial<NodeSettingValues> {
+  readonly file: string;
+  readonly token: string;
+  /** Whether the new cluster starts with authentication disabled. */
+  readonly withoutAuth: boolean;
+  readonly config: string | undefined;
+}
+
+/** The state of one space, and the log position at which it was saved. */
+interface SavedStore extends EntryId {
+  readonly store: Store;
+}
+
+/** A backup in memory, after all checks. */
+interface Loaded {
+  readonly digest: string;
+  readonly main: SavedStore;
+  readonly others: ReadonlyMap<string, SavedStore>;
+  /** The spaces that the backup itself reports as missing. */
+  readonly missing: readonly MissingSpace[];
+}
+
+export async function restoreSnapshot(
+  { file, token, withoutAuth, ...typed }: RestoreRequest,
+  { runtime, output, env }: Context,
+): Promise<void> {
+  const values = resolveNode({ typed, env, file: configFileOf(typed, env) });
+  const { id, cluster } = values;
+  const membership = membershipOf(values);
+  const directory = resolve(values.data);
+  const isDirectory = statSync(file, { throwIfNoEntry: false })?.isDirectory() === true;
+  const { digest, main, others, ...loaded } = await (isDirectory ? loadDirectory(file) : loadFile(file));
+  const missing = missingSpaces(main.store, others, loaded.missing);
+  if (output.mode === "table")
+    for (const { space, reason } of missing)
+      err(`the space ${space} is not in ${file} and is not restored: ${reason}\n`);
+  const kept = main.store.spaces.list.flatMap((space) => {
+    const saved = others.get(space.name);
+    return saved === undefined ? [] : [{ ...space, saved }];
+  });
+  main.store.replaceSpaces(main.store.spaces.refounded(membership.voters, ({ name }) => others.has(name)));
+  if (withoutAuth) main.store.liftRules();
+
+  const clusterId = clusterIdOf({ digest, cluster, membership, token, withoutAuth });
+  const restored = (group: GroupId, { store, index, term }: SavedStore): RestoredGroup => ({
+    group,
+    index,
+    term,
+    membership,
+    copyImage: (append) => {
+      copyImage(store, append);
+    },
+  });
+  createRestoredDirectory(
+    { runtime, directory },
+    {
+      owner: { clusterId, cluster, nodeId: id },
+      ...restored(0, main),
+      others: kept.map((space) => restored(space.id, space.saved)),
+    },
+  );
+  const { revision, keyCount: keys } = main.store;
+  const spaces = kept.map(({ name }) => name);
+  const unpinned = kept.filter(({ voters }) => voters !== null).map(({ name }) => name);
+  if (unpinned.length > 0)
+    output.note(`these spaces had voters of their own and now use those of the cluster: ${unpinned.join(", ")}`);
+  const what = `revision ${String(revision)}, ${String(keys)} keys${spaces.length === 0 ? "" : `, and the spaces ${spaces.join(", ")}`}`;
+  output.confirmation(
+    {
+      ...{ directory, node_id: id, cluster, cluster_id: clusterId, revision, index: main.index, keys, spaces },
+      ...(missing.length > 0 && { missing }),
+      ...(unpinned.length > 0 && { unpinned }),
+    },
+    `restored ${what} to ${values.data}, for node ${String(id)} of the new cluster ${clusterId}`,
+  );
+}
+
+function loadFile(file: string): Promise<Loaded> {
+  const load = (saved: SavedSnapshot): SavedStore => ({ ...saved.meta, store: storeOf(saved) });
+  return withBackup(file, ({ main, others, missing }, digest) => ({
+    digest,
+    main: load(main),
+    others: new Map([...others].map(([space, saved]) => [space, load(saved)])),
+    missing,
+  }));
+}
+
+/** Loads one file per space. `default.snapshot` may itself be a backup of several spaces, which the other files complete. */
+async function loadDirectory(directory: string): Promise<Loaded> {
+  const first = await loadFile(join(directory, spaceFileName(defaultSpace)));
+  const others = new Map(first.others);
+  const digests = [first.digest];
+  for (const { name } of first.main.store.spaces.list) {
+    const file = join(directory, spaceFileName(name));
+    if (!existsSync(file)) continue;
+    const { main, digest } = await loadFile(file);
+    others.set(name, main);
+    digests.push(digest);
+  }
+  return { ...first, others, digest: digests.join() };
+}
+
+function membershipOf(values: NodeValues): Membership {
+  if (values.join !== undefined) {
+    throw new ProaError("USAGE", "Cannot restore a node that joins: a restored cluster is a new one", {
+      hint: "leave out join, and list all nodes with --servers",
+    });
+  }
+  const { servers, observers } = placesOf(values);
+  if (!servers.some(({ id }) => id === values.id)) {
+    throw new ProaError("USAGE", `Cannot restore node ${String(values.id)}: the server list does not name it`, {
+      hint: "add the node to --servers, or correct --id",
+    });
+  }
+  return newMembership({
+    voters: servers.map(({ id }) => id).filter((id) => !observers.includes(id)),
+    learners: observers,
+    servers: servers.map(({ id, replicate, service }) => ({
+      id,
+      replicate: formatHostPort(replicate),
+      service: formatHostPort(service),
+    })),
+  });
+}
+
+/** Derived from the inputs, so all nodes of one restored cluster compute the same id. */
+function clusterIdOf(of: {
+  readonly digest: string;
+  readonly cluster: string;
+  readonly membership: Membership;
+  readonly token: string;
+  readonly withoutAuth: boolean;
+}): string {
+  const { voters, learners, servers } = of.membership;
+  const places = servers.map(({ id, replicate }) => [id, replicate]);
+  const parts = ["restored", of.digest, of.cluster, of.token, voters, learners, places];
+  const text = JSON.stringify(of.withoutAuth ? [...parts, "without auth"] : parts);
+  return createHash("sha256").update(text).digest("hex").slice(0, 32);
+}
