@@ -2,6 +2,7 @@
 import type * as Sqlite from "bun:sqlite";
 import type { SqliteDatabase, SqliteRow, SqliteStatement, SqliteParameter } from "./runtime.ts";
 import { copyRow, sqliteError } from "./sqlite_driver.ts";
+import { driveFlusher } from "./bun_full_sync.ts";
 
 /** Opens the database at `path`, creating it if there is none. Throws {@link SqliteError}. */
 export function openBunSqlite(path: string): SqliteDatabase {
@@ -14,9 +15,14 @@ const sqlite = (): typeof Sqlite => process.getBuiltinModule("bun:sqlite") as ty
 class BunDatabase implements SqliteDatabase {
   private readonly database: Sqlite.Database;
   private readonly statements: Sqlite.Statement[] = [];
+  private flush: (() => void) | null = null;
 
-  constructor(path: string) {
+  constructor(private readonly path: string) {
     this.database = translated(() => new (sqlite().Database)(path));
+  }
+
+  flushDrive(): void {
+    if (process.platform === "darwin") (this.flush ??= driveFlusher(`${this.path}-wal`))();
   }
 
   exec(sql: string): void {

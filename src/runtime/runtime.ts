@@ -70,6 +70,8 @@ export interface SqliteDatabase {
   exec(sql: string): void;
   /** Compiles one statement, to be used many times. */
   prepare(sql: string): SqliteStatement;
+  /** Waits until the drive has written its cache, on platforms where a commit in WAL mode does not. */
+  flushDrive?(): void;
   close(): void;
 }
 

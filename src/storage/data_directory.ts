@@ -26,6 +26,8 @@ import { openSnapshotFiles } from "./snapshot_files.ts";
 import type { SnapshotStore } from "./snapshots.ts";
 import { openSqliteStorage, type SqliteStorage } from "./sqlite.ts";
 import { databaseFile } from "./sqlite_database.ts";
+import { DiskSpace } from "./disk_space.ts";
+import { finishClose } from "./sqlite_abandon.ts";
 
 export interface DataDirectory {
   readonly identity: Identity;
@@ -44,12 +46,14 @@ export const snapshotsDirectory = "snapshots";
 export function openDataDirectory(options: DirectoryLocation & { readonly expected: Owner }): DataDirectory {
   const { directory, expected } = options;
   return explainingFileErrors(`open ${directory}`, () => {
+    finishClose(join(directory, databaseFile));
     try {
       inspect(directory, expected); // a directory that is not ours stays as it is
     } catch (error) {
       throw error instanceof ProaError && error.code === "DATA_CORRUPT" ? withCopy(options, error) : error;
     }
     createDirectory(directory);
+    new DiskSpace(directory).releaseReserveIfFull();
     const storage = openSqliteStorage(options);
     try {
       const identity = settleIdentity(storage, directory, expected);

@@ -8,6 +8,7 @@ import { join } from "node:path";
 import { ProaError } from "../lib/errors.ts";
 import { quoteWord } from "../lib/shell_quote.ts";
 import { SqliteError, type Runtime, type SqliteDatabase } from "../runtime/runtime.ts";
+import { makePrivate } from "./files.ts";
 
 export interface DirectoryLocation {
   readonly runtime: Pick<Runtime, "openSqlite">;
@@ -27,6 +28,7 @@ const held = new Set<SqliteDatabase>();
 /** Takes the lock, until it is released or the process ends. Throws DATA_LOCKED while somebody holds it, be it this process. */
 export function lockDirectory(location: DirectoryLocation): DirectoryLock {
   const lock = tryLock(location);
+  makePrivate(join(location.directory, lockFile));
   if (lock !== null) return lock;
   throw new ProaError("DATA_LOCKED", `Cannot open ${location.directory}: another process holds it`, {
     hint: `choose another one, or stop the node that runs on it: proa node stop --data ${quoteWord(location.directory)}`,

@@ -1,5 +1,6 @@
 /** Files and directories that survive a power cut once these functions return (rule P10). */
 import {
+  chmodSync,
   closeSync,
   existsSync,
   fstatSync,
@@ -43,9 +44,27 @@ export function readTextFile(path: string): string | null {
   return existsSync(path) ? readFileSync(path, "utf8") : null;
 }
 
-/** The names in a directory; none if it does not exist. */
+/** Sets mode 0600, if the file exists, belongs to this user, and is on a file system that has modes. */
+export function makePrivate(path: string): void {
+  try {
+    chmodSync(path, 0o600);
+  } catch (error) {
+    if (!isFileError(error)) throw error;
+  }
+}
+
+/** Entries that file systems, storage appliances and desktops create on an otherwise empty volume. */
+const volumeEntries = [
+  /^(lost\+found|\.snapshots?|\.snap|\.zfs|\.etc|@eaDir|#recycle|a?quota\.(user|group)|\.(git)?keep)$/,
+  /^\.(DS_Store|fseventsd|Spotlight-V100|TemporaryItems|Trashes|Trash-\d+)$/,
+  /^(System Volume Information|\$RECYCLE\.BIN|desktop\.ini|Thumbs\.db)$/i,
+];
+
+/** The names in a directory, without `lost+found` and similar entries; none if the directory does not exist. */
 export function namesIn(directory: string): readonly string[] {
-  return existsSync(directory) ? readdirSync(directory) : [];
+  return existsSync(directory)
+    ? readdirSync(directory).filter((name) => !volumeEntries.some((entry) => entry.test(name)))
+    : [];
 }
 
 /** Runs `work`; an error of the file system becomes one for the operator, any other passes. */

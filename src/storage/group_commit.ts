@@ -61,7 +61,16 @@ export class GroupCommitStorage implements Storage {
 
   load(group: GroupId, bootstrap: Membership): Restored {
     this.flush();
-    return this.store.load(group, bootstrap);
+    const restored = this.store.load(group, bootstrap);
+    // After a failed fsync the page cache can hold frames that the disk does not. Write them again before relying on them.
+    if (restored.boot > 1) this.store.truncateWal();
+    return restored;
+  }
+
+  /** See {@link SqliteStorage.shrink}. */
+  shrink(copyBytesMax: number): void {
+    this.flush();
+    this.store.shrink(copyBytesMax);
   }
 
   loadAll(groups: readonly NewGroup[]): readonly Restored[] {

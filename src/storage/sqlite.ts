@@ -5,7 +5,7 @@
 import { join } from "node:path";
 import { assert } from "../lib/assert.ts";
 import type { Entry, EntryId, GroupId, Index, LogReader, Membership, Persist, Restored, Term } from "../raft/mod.ts";
-import { SqliteError, type SqliteDatabase, type SqliteStatement } from "../runtime/runtime.ts";
+import { SqliteError, type SqliteDatabase } from "../runtime/runtime.ts";
 import { CommitFile, decodeNote, encodeNote, newestCommitted, readCommitFile } from "./commit_note.ts";
 import { lockDirectory, type DirectoryLocation, type DirectoryLock } from "./directory_lock.ts";
 import { Leftovers } from "./leftovers.ts";
@@ -13,25 +13,20 @@ import { checkLog, damagedEntry, releasing, takeEntries } from "./log_reading.ts
 import {
   decodeEntry,
   decodeGroup,
-  deleteEntries,
   encodeEntry,
   encodeGroup,
   indexIn,
-  insertEntry,
   placeOf,
   placesOf,
-  replaceGroup,
-  selectEntries,
-  selectFirst,
-  selectGroup,
-  selectLast,
-  selectNote,
   type GroupRow,
 } from "./rows.ts";
 import { databaseFile, diskError, openDatabase, walFrameBytes } from "./sqlite_database.ts";
 import type { NewGroup, Storage, StoredGroups } from "./storage.ts";
 import { WalGauge } from "./wal_gauge.ts";
 import { assertBootstrap, changesDisk, positionAfter, type Position } from "./write_rules.ts";
+import { closeDatabase, keepWalOnExit } from "./sqlite_abandon.ts";
+import { prepareAll, type Statements } from "./sqlite_statements.ts";
+import { ProaError } from "../lib/errors.ts";
 
 /**
  * How long the write-ahead log grows before it is copied into the database, in pages of 16 KiB. Copying stalls a turn:
@@ -108,6 +103,7 @@ export class SqliteStorage implements Storage {
     this.walGauge = new WalGauge(`${this.path}-wal`, { frames: walPagesMax, frameBytes: walFrameBytes });
     this.statements = prepareAll(opened.database);
     this.leftovers = new Leftovers(opened.database);
+    keepWalOnExit(this.database, this.path);
   }
 
   /** What {@link claim} stored; null in a new store. */
@@ -157,7 +153,7 @@ export class SqliteStorage implements Storage {
       for (const group of groups) this.statements.deleteGroup.run(group);
       this.leftovers.add(groups);
       this.statements.replaceDroppedAt.run(`${at}`);
-      this.statements.commit.run();
+      this.commit();
     });
     for (const group of groups) this.groups.delete(group);
     done();
@@ -274,6 +270,26 @@ export class SqliteStorage implements Storage {
     });
   }
 
+  /** Checkpoints and empties the write-ahead log. Every earlier write must be durable. */
+  truncateWal(): void {
+    this.checkpoint({ syncs: true });
+    this.use("write to", () => this.database.exec("PRAGMA wal_checkpoint(TRUNCATE)"));
+  }
+
+  /** Returns the space of compacted entries to the file system, if that means copying at most `copyBytesMax`. */
+  shrink(copyBytesMax: number): void {
+    this.use("write to", () => {
+      this.statements.begin.run();
+      for (const loaded of this.groups.values()) this.deleteCompacted(loaded, Infinity);
+      this.commit();
+      const pages = this.statements.pages.get();
+      const free = Number(pages?.["free"]);
+      if (Number(pages?.["total"]) - free > Math.min(free, copyBytesMax)) return;
+      this.database.exec("VACUUM");
+      this.truncateWal();
+    });
+  }
+
   /** The file could not be synced: this store is of no use any more. Throws what says so. */
   fail(cause: Error): never {
     return this.use("write to", () => {
@@ -281,17 +297,19 @@ export class SqliteStorage implements Storage {
     });
   }
 
-  /** Releases the directory. Writes nothing more to a disk that failed but what SQLite knows to be durable already. */
+  /** Releases the directory. After a disk error, the database and its write-ahead log stay as they are. */
   close(): void {
     if (this.closed) return;
-    if (this.failure === null) {
-      this.saveRows(this.staleGroups());
+    try {
+      if (this.failure === null) this.saveRows(this.staleGroups());
+    } finally {
+      const error = this.failure?.error;
+      this.closed = true;
+      this.commitFile?.close();
+      this.walGauge.close();
+      closeDatabase(this.database, { checkpoint: !(error instanceof ProaError && error.code === "DISK_FAILED") });
+      this.lock.release();
     }
-    this.closed = true;
-    this.commitFile?.close();
-    this.walGauge.close();
-    this.database.close();
-    this.lock.release();
   }
 
   /** Runs what touches the disk; its first failure ends the store. */
@@ -346,9 +364,9 @@ export class SqliteStorage implements Storage {
     let count = 1;
     for (let from = range.from; from <= range.to;) {
       const batch = this.readBatch(group, { from, to: Math.min(range.to, from + count - 1) });
-      yield* batch;
-      from += batch.length;
       const bytes = batch.reduce((sum, entry) => sum + entry.payload.length, 0);
+      yield* batch; // the caller may free the payloads
+      from += batch.length;
       const affordable = Math.floor((batchBytesMax * batch.length) / (bytes + 1));
       count = Math.max(1, Math.min(2 * count, affordable, batchEntriesMax));
     }
@@ -389,12 +407,18 @@ export class SqliteStorage implements Storage {
   /** One transaction for all; none if there is nothing to write. */
   private store(writes: readonly Persist[]): void {
     const changes = writes.some(changesDisk);
+    if (writes.some(({ compaction }) => compaction !== null)) this.database.flushDrive?.(); // the snapshot comes first
     if (changes) this.statements.begin.run();
     for (const write of writes) this.storeOne(write);
     if (!changes) return;
     const startedAt = performance.now();
-    this.statements.commit.run();
+    this.commit();
     this.onSynced(performance.now() - startedAt);
+  }
+
+  private commit(): void {
+    this.statements.commit.run();
+    this.database.flushDrive?.();
   }
 
   /** A failure leaves memory ahead of the disk, and this store unusable. */
@@ -439,7 +463,7 @@ export class SqliteStorage implements Storage {
     this.use("write to", () => {
       this.statements.begin.run();
       for (const loaded of groups) this.saveRow(loaded);
-      this.statements.commit.run();
+      this.commit();
     });
   }
 
@@ -466,30 +490,4 @@ function newGroup(group: GroupId, membership: Membership): GroupRow {
   const start = { index: 0, term: 0 };
   const hardState = { term: 0, vote: null };
   return { group, hardState, boot: 0, membership, compacted: start, snapshot: start, lastIndexMin: 0 };
-}
-
-type Statements = ReturnType<typeof prepareAll>;
-
-function prepareAll(database: SqliteDatabase) {
-  const prepare = (sql: string): SqliteStatement => database.prepare(sql);
-  return {
-    begin: prepare("BEGIN IMMEDIATE"),
-    commit: prepare("COMMIT"),
-    selectOwner: prepare("SELECT value FROM meta WHERE name = 'owner'"),
-    replaceOwner: prepare("INSERT OR REPLACE INTO meta (name, value) VALUES ('owner', ?)"),
-    selectAnyGroup: prepare("SELECT 1 FROM groups LIMIT 1"),
-    selectGroups: prepare("SELECT group_id FROM groups ORDER BY group_id"),
-    selectGroup: prepare(selectGroup),
-    deleteGroup: prepare("DELETE FROM groups WHERE group_id = ?"),
-    selectDroppedAt: prepare("SELECT value FROM meta WHERE name = 'dropped_at'"),
-    replaceDroppedAt: prepare("INSERT OR REPLACE INTO meta (name, value) VALUES ('dropped_at', ?)"),
-    replaceGroup: prepare(replaceGroup),
-    firstEntry: prepare(selectFirst),
-    lastEntry: prepare(selectLast),
-    selectEntries: prepare(selectEntries),
-    selectNote: prepare(selectNote),
-    insertEntry: prepare(insertEntry),
-    deleteEntries: prepare(deleteEntries),
-    checkpoint: prepare("PRAGMA wal_checkpoint(PASSIVE)"),
-  };
 }

@@ -8,6 +8,7 @@ import { SqliteError, type SqliteDatabase, type SqliteValue } from "../runtime/r
 import type { DirectoryLocation } from "./directory_lock.ts";
 import { placeInSql } from "./rows.ts";
 import { damagedWalFrame } from "./wal_scan.ts";
+import { makePrivate } from "./files.ts";
 
 export const databaseFile = "raft.db";
 
@@ -34,6 +35,7 @@ const pragmas: readonly (readonly [name: string, value: string | number])[] = [
   ["fullfsync", 1],
   ["checkpoint_fullfsync", 1],
   ["wal_autocheckpoint", 0],
+  ["temp_store", 2], // VACUUM runs when the disk is nearly full
 ];
 
 /**
@@ -86,6 +88,7 @@ export function openDatabase({ runtime, directory }: DirectoryLocation): SqliteD
   let database: SqliteDatabase | null = null;
   try {
     database = runtime.openSqlite(path);
+    for (const file of [path, `${path}-wal`]) makePrivate(file); // SQLite gives new files the mode of the database
     configure(database, directory);
     prepareTables(database, directory);
     return database;
