@@ -8,6 +8,10 @@ import { surviveSeeds } from "./survive_seeds.ts";
 // More seeds, and the same ones on two runtimes, are in test/long.
 test("2 seeds", () => surviveSeeds(1, 2), 300_000);
 
+test("seed 800127: a retransmitted pre-vote does not count against the healed cluster", () => {
+  expect(runSeed(800127).failure).toBe(null);
+});
+
 test("every fault alone, with three nodes", () => {
   for (const fault of faultNames) {
     const { failure, requests, plan } = runSeed(7, { faults: [fault], nodes: 3, clients: 3, faultsMs: 1000 });

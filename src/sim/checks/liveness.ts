@@ -52,6 +52,8 @@ export function proveLiveness(cluster: Cluster, runUntil: RunUntil): void {
   const groups = [0, ...proveSpaces(healed, must)];
   must(() => whole.every((host) => host.hasAnswered(groups)), "requests are not answered");
   must(() => core.every((host) => host.disk.isIdle), "a disk has writes in flight");
+  // The datagram transport holds old messages, too: for one lifetime in its queue and one more while it retransmits.
+  if (plan.datagrams !== null) runUntil(() => false, timeline.now + 2 * plan.datagrams.limits.urgentLifeMs);
   network.loseAll(); // what was sent long ago may still end a term, and is no fault of the leader
   must(() => leaderOf(core) !== null, "there is no leader");
   const terms = new Map(cluster.up.map(({ id, state }) => [id, state.term]));
