@@ -4,7 +4,7 @@ import { mutant, type Mutant } from "./mutant.ts";
 export const leaseMutants: readonly Mutant[] = [
   mutant("lease of two timeouts", {
     file: "src/raft/lease.ts",
-    find: "return now - answered.startedAt < options.electionTimeoutMs / options.clockRatioMax - options.leaseMarginMs;",
+    find: "return now - answered.startedAt < leaseMs(options) / options.clockRatioMax - options.leaseMarginMs;",
     replace: "return now - answered.startedAt < 2 * options.electionTimeoutMs;",
   }),
   mutant("lease of an unanswered round", {
@@ -17,10 +17,20 @@ export const leaseMutants: readonly Mutant[] = [
     find: "leader.lease.end();\n  leader.transfer = newTransfer(state, to);",
     replace: "leader.transfer = newTransfer(state, to);",
   }),
+  mutant("closed connection ends the lease", {
+    file: "src/raft/follower.ts",
+    find: "state.votesFrom = Math.max(state.now, state.leasedUntil);",
+    replace: "state.votesFrom = state.now;",
+  }),
+  mutant("restart waits only the node's own timeout", {
+    file: "src/raft/state.ts",
+    find: "Math.max(options.electionTimeoutMs, options.leaseMsMax ?? 0)",
+    replace: "options.electionTimeoutMs",
+  }),
   mutant("no vote refusal after boot", {
     file: "src/raft/state.ts",
-    find: "this.votesFrom = boot > 1 ? start.now + options.electionTimeoutMs : start.now;",
-    replace: "this.votesFrom = start.now;",
+    find: "this.leasedUntil = boot > 1 ? start.now + restartMs : start.now;",
+    replace: "this.leasedUntil = start.now;",
   }),
   mutant("another term forgets the leader that was heard", {
     file: "src/raft/state.ts",

@@ -21,6 +21,7 @@ export interface FaultyTransportOptions {
 
 export class FaultyTransport implements Transport {
   onMessage: (message: Message) => void = () => undefined;
+  onPeerDown: (peer: NodeId) => void = () => undefined;
   private readonly inner: Transport;
   private readonly options: FaultyTransportOptions;
   /** By receiver. Empty whenever no fault holds, so that nothing overtakes what was delayed. */
@@ -34,6 +35,9 @@ export class FaultyTransport implements Transport {
     inner.onMessage = (message) => {
       if (!faults.isEmpty && faults.of({ from: message.from, to }).cut) this.dropped++;
       else this.onMessage(message);
+    };
+    inner.onPeerDown = (peer) => {
+      if (!this.isCut(peer)) this.onPeerDown(peer);
     };
     faults.onChange(() => {
       for (const line of this.lines.values()) line.release();

@@ -117,6 +117,7 @@ export class Node implements NodeService {
       if (message.kind === "Pulse") this.pulses.receive(message);
       else this.turns.receive(message);
     };
+    transport.onPeerDown = (peer) => this.turns.onPeerDown(peer, this.groups.all);
     this.turns.add(this.groups.zero);
   }
 

@@ -4,6 +4,7 @@ import { appendEntries } from "./append_entries.ts";
 import { commitUpTo } from "./commitment.ts";
 import { campaign } from "./election.ts";
 import { stepInstallSnapshot } from "./install_snapshot.ts";
+import { votersOf } from "./membership.ts";
 import type { AppendEntries, Heartbeat, InstallSnapshot } from "./message.ts";
 import { giveUpReads, sendReadIndex } from "./read_index.ts";
 import { followToRest } from "./quiescence.ts";
@@ -19,6 +20,10 @@ export function stepFollower(
   assert(follower.leader === null || follower.leader === message.from, "two leaders in one term");
   if (follower.leader === null) state.tell({ kind: "leader-followed", facts: { leader: message.from } });
   follower.leader = message.from;
+  if (message.kind === "Heartbeat") {
+    const { leaseMs = state.options.electionTimeoutMs } = message;
+    state.leasedUntil = Math.max(state.leasedUntil, state.now + leaseMs);
+  }
   state.onLeaderHeard(message.from);
   switch (message.kind) {
     case "AppendEntries":
@@ -61,6 +66,20 @@ export function tickFollower(state: RaftState, follower: Follower): void {
   // Said as in `Raft.deadline`: the difference of the times may be rounded below what their sum promised.
   if (follower.readsAsked.size > 0 && state.now >= follower.readsAskedAt + state.options.heartbeatMs)
     sendReadIndex(state, follower, { lease: false });
+}
+
+/**
+ * The leader's process appears to have ended, so this follower stops waiting for it (rule E9). The report may be wrong.
+ * The follower therefore honors the lease that it granted, and pre-vote protects a leader that a quorum still hears.
+ */
+export function onLeaderDown(state: RaftState, follower: Follower): void {
+  const { group, electionTimeoutMs } = state.options;
+  state.rests = false;
+  state.votesFrom = Math.max(state.now, state.leasedUntil);
+  // All followers get the report at about the same time. They campaign in a fixed order to avoid a split vote.
+  const others = votersOf(state.membership).filter((id) => id !== follower.leader);
+  const rank = others.includes(state.id) ? (others.indexOf(state.id) + group) % others.length : others.length;
+  state.electionDeadline = Math.min(state.electionDeadline, state.votesFrom + (rank * electionTimeoutMs) / 8);
 }
 
 /**

@@ -16,7 +16,7 @@ export function startRound(state: RaftState, leader: Leader): void {
   leader.round++;
   leader.roundStartedAt = state.now;
   leader.heartbeatDeadline = nextBeat(state);
-  leader.lease.onRound({ round: leader.round, startedAt: state.now }, state.options.heartbeatMs);
+  const leaseMs = leader.lease.onRound({ round: leader.round, startedAt: state.now }, state.options);
   const { later, laterAt } = leader.pastLastIndex;
   if (state.now - laterAt >= state.options.electionTimeoutMs) {
     leader.pastLastIndex = { earlier: later, later: state.log.lastIndex, laterAt: state.now };
@@ -26,7 +26,7 @@ export function startRound(state: RaftState, leader: Leader): void {
   const rests = mayRest(state, leader);
   leader.restRound = rests ? leader.round : 0;
   for (const [to, progress] of leader.progress) {
-    sendHeartbeat(state, { to, progress, round: leader.round, rests });
+    sendHeartbeat(state, { to, progress, round: leader.round, rests, leaseMs });
     tellIfLost(state, to, progress);
   }
   confirmReads(state, leader); // a cluster of one has no acknowledgements to wait for
@@ -49,12 +49,12 @@ function tellIfLost(state: RaftState, peer: NodeId, progress: Progress): void {
 /** The commit index in a heartbeat must not exceed what the follower is known to store (rule L3). */
 export function sendHeartbeat(
   state: RaftState,
-  { to, progress, round, rests }: { to: NodeId; progress: Progress; round: number; rests: boolean },
+  { to, progress, round, rests, leaseMs }: { to: NodeId; progress: Progress; round: number; rests: boolean; leaseMs: Millis },
 ): void {
   const commitIndex = Math.min(progress.matchIndex, state.log.commitIndex);
   progress.onHeartbeatSent(round, state.now);
   const { session } = progress;
-  state.send({ kind: "Heartbeat", ...state.envelope(to), commitIndex, round, session, ...(rests && { rests }) });
+  state.send({ kind: "Heartbeat", ...state.envelope(to), commitIndex, round, session, leaseMs, ...(rests && { rests }) });
 }
 
 /** Whether a quorum answered within the time that a peer may be silent: otherwise another node may lead by now (rules E2 and E5). */

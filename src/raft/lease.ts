@@ -1,22 +1,16 @@
 /**
- * How long a leader may answer reads without a round of heartbeats (thesis §6.4.1). Knows when rounds of heartbeats began, and
- * no clock.
+ * The leader lease, during which a leader serves reads without a round of heartbeats (thesis §6.4.1).
  *
- * A voter that answers a heartbeat grants no vote for at least one election timeout of its own clock, whatever term it
- * enters and although it may be restarted ({@link RaftState.votesFrom}, rule R6). Where much is late it waits longer, but the leader
- * does not know how long. So the lease counts on the least that any voter promises, and never on the longer timeouts of the leader:
+ * Each heartbeat states a duration. A voter that acknowledges the heartbeat neither votes nor campaigns for that long,
+ * whatever its own election timeout is and even if the leader appears to be down. The duration never exceeds
+ * `leaseMsMax`, which a restarted voter waits out (rule R6). Any quorum that could elect another leader contains such a
+ * voter, so the lease runs from the start of the latest round that a quorum acknowledged (rule R4). TimeoutNow overrides
+ * the voters' wait, so a transfer ends leases for the rest of the term (rule R5).
  *
- *     lease of the leader × clockRatioMax < shortest election timeout of the voters of a quorum
+ * A lease delays failover. The leader therefore requests a lease only while clients use lease reads.
  *
- * All nodes of a cluster are to have one election timeout; a voter with a shorter one than the leader's breaks the lease.
- *
- * So from the moment in which a round began that a quorum has answered, no other node can be elected for that long: a quorum that
- * elects would share a voter with it. The one exception is a candidate that the leader itself sent a TimeoutNow, and therefore a
- * transfer ends all leases of the term (rule R5).
- *
- * What this trusts, and reads that are confirmed by a round do not: the clock of no voter runs more than
- * `clockRatioMax` times as fast as the leader's. A leader whose clock leaps forward loses its lease and nothing else
- * (rule R7); a clock that stands still while the machine is suspended, or a follower's that leaps, breaks the trust.
+ * Leases assume that no voter's clock runs more than `clockRatioMax` times as fast as the leader's. A leader's clock
+ * that jumps forward only shortens the lease (rule R7). A suspended leader's clock or a jump on a voter is unsafe.
  */
 import { assert } from "../lib/assert.ts";
 import { RingQueue } from "../lib/ring_queue.ts";
@@ -35,9 +29,25 @@ export class Lease {
   /** Rising. Those before the newest that a quorum answered are forgotten. */
   private readonly rounds = new RingQueue<Round>();
   private isVoid = false;
+  /** When a lease read last arrived. */
+  private usedAt: Millis = -Infinity;
 
-  /** A round of heartbeats is about to leave. */
-  onRound(round: Round, heartbeatMs: Millis): void {
+  /** Records a round that is about to be sent. Returns the lease duration for its heartbeats; 0 for no lease. */
+  onRound(round: Round, options: RaftOptions): Millis {
+    const { heartbeatMs, leaseIdleMs = Infinity } = options;
+    const durationMs = round.startedAt - this.usedAt > leaseIdleMs ? 0 : leaseMs(options);
+    // An acknowledgement covers all earlier rounds, so a round without a lease must cancel them.
+    while (this.rounds.length > 0 && this.rounds.at(0).startedAt + durationMs <= round.startedAt) this.rounds.shift();
+    if (durationMs > 0) this.remember(round, heartbeatMs);
+    return durationMs;
+  }
+
+  /** A lease read arrived: the following rounds request a lease. */
+  onUsed(now: Millis): void {
+    this.usedAt = now;
+  }
+
+  private remember(round: Round, heartbeatMs: Millis): void {
     const { length } = this.rounds;
     const newest = length === 0 ? undefined : this.rounds.at(length - 1);
     assert(newest === undefined || newest.round < round.round, "a round came out of order");
@@ -56,6 +66,10 @@ export class Lease {
     while (this.rounds.length > 1 && this.rounds.at(1).round <= ackedRound) this.rounds.shift();
     const answered = this.rounds.peek();
     if (answered === undefined || answered.round > ackedRound) return false;
-    return now - answered.startedAt < options.electionTimeoutMs / options.clockRatioMax - options.leaseMarginMs;
+    return now - answered.startedAt < leaseMs(options) / options.clockRatioMax - options.leaseMarginMs;
   }
+}
+
+function leaseMs({ electionTimeoutMs, leaseMsMax = electionTimeoutMs }: RaftOptions): Millis {
+  return Math.floor(Math.min(electionTimeoutMs, leaseMsMax));
 }

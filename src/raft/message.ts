@@ -118,6 +118,11 @@ export interface Heartbeat extends Envelope {
   /** A number that the leader makes anew for each round, so that no older acknowledgement confirms a read (rule R2). */
   readonly round: number;
   readonly session: number;
+  /**
+   * For how many whole milliseconds the receiver must not vote (rule R4). Older builds omit it and rely on the
+   * receiver's election timeout.
+   */
+  readonly leaseMs?: number;
   /** Whether the leader offers to rest, and sends nothing more once all have agreed: only in groups of spaces besides `default`. */
   readonly rests?: boolean;
 }

@@ -24,6 +24,10 @@ export interface RaftOptions extends AdaptiveTimeoutOptions {
   readonly readRoundMs: Millis;
   /** How many times as fast as another's the clock of any node may run, at most: leases trust this, and nothing else does (rule R4). */
   readonly clockRatioMax: number;
+  /** The longest lease that any leader requests. Must be equal on all nodes. Default: the election timeout. */
+  readonly leaseMsMax?: Millis;
+  /** How long after the last lease read a leader keeps requesting leases. Default: it always requests them. */
+  readonly leaseIdleMs?: Millis;
   /** How much earlier than it could a lease ends, for the grain of clocks. */
   readonly leaseMarginMs: Millis;
   /** The most payload in one AppendEntries, but always at least one entry. */

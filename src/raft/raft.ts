@@ -8,7 +8,7 @@ import type { Random } from "../lib/random.ts";
 import { committedInTerm, maybeCommit } from "./commitment.ts";
 import { isRefused, noteRefusal, refuseDirectory } from "./directories.ts";
 import { onVoteDurable, stepCandidate, stepPreCandidate, tickCandidate } from "./election.ts";
-import { stepFollower, tickFollower } from "./follower.ts";
+import { onLeaderDown, stepFollower, tickFollower } from "./follower.ts";
 import { canInstall, install, refuseInstall } from "./install_snapshot.ts";
 import { flushLeader, leaderDeadline, tickLeader } from "./leader.ts";
 import { startTransfer, stepTimeoutNow } from "./leadership_transfer.ts";
@@ -326,6 +326,12 @@ export class Raft {
   missLeader(now: Millis): void {
     this.advance(now);
     missLeader(this.state);
+  }
+
+  /** The transport reports that the leader's process has ended. Safety does not depend on the report being true. */
+  leaderDown(now: Millis): void {
+    this.advance(now);
+    if (this.state.role.kind === "follower") onLeaderDown(this.state, this.state.role);
   }
 
   /** Storage confirms every write up to `seq`. Without `now` it counts as of the last input. */

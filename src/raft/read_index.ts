@@ -14,6 +14,7 @@ import type { Index, Millis } from "./types.ts";
 /** A read of this node or of a follower: the lease answers it at once if it may, else it waits for a round (rule R4). */
 export function read(state: RaftState, leader: Leader, { reader, lease }: { reader: Reader; lease: boolean }): void {
   state.busyAt = state.now;
+  if (lease) leader.lease.onUsed(state.now);
   const isLeased =
     lease && committedInTerm(state) && leader.lease.holds(state.now, ackedRound(state, leader), state.options);
   if (isLeased) answerRead(state, leader, { reader, index: state.log.commitIndex, lease });

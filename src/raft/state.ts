@@ -41,11 +41,12 @@ export class RaftState {
   /** Whether the election was already put off because this node itself was late: once for each time that the timer is set. */
   private wasPutOff = false;
   /**
-   * Until then candidates are ignored, terms and all: at least one election timeout after a leader was last heard, in whatever
-   * term, or after this node was started again and does not know which leader it had heard (rules E2, R4 and R6). The leader
-   * that was heard may rely on one election timeout, and on no more.
+   * Until this time the node ignores candidates and their terms (rule E2): an election timeout after it last heard a
+   * leader of any term, or earlier if that leader is down. Invariant: leasedUntil <= votesFrom.
    */
   votesFrom: Millis;
+  /** The end of every lease that this node may have granted, even before a restart (rules R4 and R6). Only rises. */
+  leasedUntil: Millis;
   /** Pre-votes that were asked for before `votesFrom`: answered then, by candidate, unless a leader is heard before. */
   readonly preVotesWaiting = new Map<NodeId, RequestPreVote>();
   /** Messages that promise nothing about our disk. */
@@ -102,7 +103,9 @@ export class RaftState {
     this.diskHeardAt = start.now;
     this.timeouts = new AdaptiveTimeouts(options);
     // In its first incarnation a node can have promised nothing, so the first leader of a cluster is elected without a wait.
-    this.votesFrom = boot > 1 ? start.now + options.electionTimeoutMs : start.now;
+    const restartMs = Math.max(options.electionTimeoutMs, options.leaseMsMax ?? 0);
+    this.leasedUntil = boot > 1 ? start.now + restartMs : start.now;
+    this.votesFrom = this.leasedUntil;
   }
 
   get id(): NodeId {
@@ -238,7 +241,7 @@ export class RaftState {
     leaderHeard.at = now;
     this.leaderlessFrom = now;
     const { silenceMs } = this;
-    this.votesFrom = now + silenceMs;
+    this.votesFrom = Math.max(now + silenceMs, this.leasedUntil);
     this.preVotesWaiting.clear();
     this.setElectionTimer(silenceMs);
   }
@@ -268,7 +271,7 @@ export class RaftState {
    */
   private setElectionTimer(leastMs: Millis): void {
     const spreadMs = Math.max(this.options.electionTimeoutMs, Math.ceil(leastMs / 2));
-    this.electionDeadline = this.now + leastMs + this.random.integer(0, spreadMs);
+    this.electionDeadline = Math.max(this.now + leastMs, this.leasedUntil) + this.random.integer(0, spreadMs);
     this.wasPutOff = false;
   }
 

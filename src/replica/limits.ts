@@ -42,6 +42,13 @@ export interface ReplicaLimits {
    * and the corrections of NTP together stay within 0.1 %; a tenth is far from that, and costs a lease little.
    */
   readonly clockRatioMax: number;
+  /**
+   * The longest leader lease, and the shortest time for which a restarted node withholds its vote. This is a protocol
+   * constant, so that leases stay safe when nodes restart with different election timeouts. Milliseconds.
+   */
+  readonly leaseMsMax: number;
+  /** How long after the last lease read a leader keeps its lease. Without one, failover is faster. Milliseconds. */
+  readonly leaseIdleMs: number;
   /** How much earlier a lease ends than it could, for clocks that are read in coarse steps. Milliseconds. */
   readonly leaseMarginMs: number;
   /** Where a batch is sealed although more commands wait: bigger ones gain no throughput and cost latency. Bytes. */
@@ -109,6 +116,8 @@ export const defaultReplicaLimits: ReplicaLimits = {
   readsDelayedMin: 8,
   readDelayMs: 2,
   clockRatioMax: 1.1,
+  leaseMsMax: 400,
+  leaseIdleMs: 60_000,
   leaseMarginMs: 5,
   payloadBytesMax: 512 * 1024,
   uncommittedProposalsMax: 2,

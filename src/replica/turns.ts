@@ -67,6 +67,18 @@ export class Turns {
     this.schedule();
   }
 
+  /** The process of `peer` appears to have ended. Starts an early election in those of `groups` that it led. */
+  onPeerDown(peer: NodeId, groups: Iterable<HostedGroup>): void {
+    const now = this.ports.clock.now();
+    if (this.stopped) return;
+    this.takeMessages(now); // a queued message from the peer would later pass for a sign of life
+    for (const hosted of groups) {
+      if (hosted.group.raft.view.leader !== peer) continue;
+      hosted.group.raft.leaderDown(now);
+      this.wake(hosted);
+    }
+  }
+
   /** There is something to do for a group. */
   wake(hosted: HostedGroup): void {
     this.list(hosted);

@@ -40,6 +40,8 @@ export interface Transport {
    * are the callee's: they are views of a frame that is never written to, and keep at most twice its size alive.
    */
   onMessage: (message: Message) => void;
+  /** Called when a peer closed its connection and refuses a new one, which suggests a crash. Set by the driver. */
+  onPeerDown?: (peer: NodeId) => void;
   readonly counters: Readonly<TransportCounters>;
   /** Whether a connection to `peer` is up; always true where there are no connections. */
   connected(peer: NodeId): boolean;

@@ -10,6 +10,7 @@ import type {
   DirectoryNumber,
   EntryId,
   GroupId,
+  Heartbeat,
   Message,
   MessageKind,
   NodeId,
@@ -76,7 +77,7 @@ function ownFieldsOf(message: Message): readonly Field[] {
     case "InstallSnapshotResponse":
       return [message.session, message.boot, message.index, ...fieldsOfReceived(message.received)];
     case "Heartbeat":
-      return [message.commitIndex, message.round, message.session, ...fieldsOfRest(message)];
+      return [message.commitIndex, message.round, packSession(message), ...fieldsOfRest(message)];
     case "HeartbeatResponse":
       return [message.round, message.session, message.boot, ...fieldsOfRest(message)];
     case "ReadIndex":
@@ -135,7 +136,7 @@ function readMessage(kind: number, envelope: Envelope, fields: FieldReader, entr
         ...envelope,
         commitIndex: fields.integer(),
         round: fields.integer(),
-        session: fields.integer(),
+        ...unpackSession(fields.integer()),
         ...readRest(fields),
       };
     case numbers.HeartbeatResponse:
@@ -143,7 +144,7 @@ function readMessage(kind: number, envelope: Envelope, fields: FieldReader, entr
         kind: "HeartbeatResponse",
         ...envelope,
         round: fields.integer(),
-        session: fields.integer(),
+        session: fields.integer() % sessionRange,
         boot: fields.integer(),
         ...readRest(fields),
       };
@@ -186,6 +187,21 @@ function readMessage(kind: number, envelope: Envelope, fields: FieldReader, entr
     default:
       throw new CorruptError("unknown kind of message");
   }
+}
+
+const sessionRange = 2 ** 32;
+
+/**
+ * A heartbeat carries its session in the low 32 bits of a field, and `leaseMs + 1` in the high bits. Older builds drop
+ * the connection on an additional field, but they echo this field without interpreting it.
+ */
+function packSession({ session, leaseMs }: Heartbeat): number {
+  return leaseMs === undefined ? session : (leaseMs + 1) * sessionRange + session;
+}
+
+function unpackSession(field: number): Pick<Heartbeat, "session" | "leaseMs"> {
+  if (field < sessionRange) return { session: field };
+  return { session: field % sessionRange, leaseMs: Math.floor(field / sessionRange) - 1 };
 }
 
 /** A field that stands only in groups that may rest: no build before them knows it. */

@@ -18,7 +18,7 @@ import {
 } from "../../src/node/mod.ts";
 import { type GroupId, type Membership, newMembership, noMembership } from "../../src/raft/mod.ts";
 import { MemorySnapshots, MemoryStorage } from "../../src/storage/mod.ts";
-import { MemoryNetwork } from "../../src/transport/mod.ts";
+import { MemoryNetwork, type Transport } from "../../src/transport/mod.ts";
 import {
   type CommandResult,
   type GetAnswer,
@@ -43,6 +43,7 @@ export class TestCluster {
   readonly clock = new VirtualClock();
   readonly network: MemoryNetwork;
   readonly limits: NodeLimits;
+  readonly transports = new Map<number, Transport>();
   private readonly ids: number[];
   /** The first configuration in the logs of new nodes. */
   private readonly bootstrap: Membership;
@@ -86,6 +87,8 @@ export class TestCluster {
   /** Starts a node with its disk, with other limits where some are given. */
   start(id: number, limits: Partial<NodeLimits> = {}): void {
     const servers = this.ids.map(serverOf);
+    const transport = this.network.attach(id);
+    this.transports.set(id, transport);
     const node = new Node(
       {
         id,
@@ -103,7 +106,7 @@ export class TestCluster {
       {
         storage: this.disk(id),
         snapshots: this.snapshots(id),
-        transport: this.network.attach(id),
+        transport,
         clock: this.clockOf(id),
         random: seededRandom(100 + id + this.disks.size),
         logger: silentLogger,

@@ -267,3 +267,12 @@ test("R7 a clock that jumps between two inputs of the leader ends its lease", ()
   cluster.deliver();
   expect(leaseRead(cluster)).toBe(1);
 });
+
+test("E9 R4 a heartbeat of an older build, which states no lease, binds the voter for its election timeout", () => {
+  for (const lease of [{}, { leaseMs: 0 }]) {
+    const solo = new Solo();
+    solo.step({ kind: "Heartbeat", ...solo.from(2, 1), commitIndex: 0, round: 1, session: 1, ...lease });
+    solo.raft.leaderDown(solo.now);
+    expect(solo.raft.view.votesFrom - solo.now).toBe(lease.leaseMs ?? timeoutMs);
+  }
+});

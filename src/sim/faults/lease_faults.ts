@@ -1,6 +1,7 @@
 /** Faults that attack what a lease rests on: a voter that heard a leader votes for no other for a while. */
-import { between, pick } from "../run/random_draws.ts";
-import { type Faults, meanGapMs } from "./fault.ts";
+import { between, happens, pick } from "../run/random_draws.ts";
+import { type Faults, meanGapMs, type Trouble } from "./fault.ts";
+import type { Host } from "../world/host.ts";
 import { linksBetween } from "../world/links.ts";
 
 export const leaseFaults = {
@@ -27,4 +28,47 @@ export const leaseFaults = {
       });
     });
   },
+  // A process ends and its peers notice the closed connections (rule E9).
+  kills: (trouble) => {
+    trouble.repeat(meanGapMs(trouble), () => {
+      const victim = trouble.cluster.victim(trouble.random);
+      if (victim.isUp) victim.crash();
+      reportDown(trouble, victim);
+    });
+  },
+  // A firewall rejects the leader's peers. The leader looks dead to them, but it still serves lease reads.
+  resets: (trouble) => {
+    const { cluster, random, timeoutMs, repeat, undoAfter } = trouble;
+    repeat(meanGapMs(trouble), () => {
+      const { leader, network, ids } = cluster;
+      if (leader === null) return;
+      undoAfter(between(random, 0, 2 * timeoutMs), network.cuts.add(linksBetween([leader.id], ids)));
+      reportDown(trouble, leader);
+    });
+  },
+  // Nodes restart with different election timeouts, and leaders are cut off meanwhile.
+  timeouts: (trouble) => {
+    const { cluster, random, timeoutMs, repeat, undoAfter } = trouble;
+    const reconfigure = (host: Host, factor: number): void => {
+      if (host.timeoutFactor === factor) return;
+      host.timeoutFactor = factor;
+      if (!host.isUp) return;
+      host.crash();
+      cluster.restart(host);
+    };
+    for (const host of cluster.machines) undoAfter(Infinity, () => reconfigure(host, 1));
+    repeat(meanGapMs(trouble), () => {
+      const { leader, hosts, network, ids } = cluster;
+      const factor = pick(random, [0.25, 0.5, 1, 4]);
+      for (const host of hosts) if (host !== leader && happens(random, 0.8)) reconfigure(host, factor);
+      if (leader !== null && happens(random, 0.5))
+        undoAfter(between(random, 0, 4 * timeoutMs), network.cuts.add(linksBetween([leader.id], ids)));
+    });
+  },
 } satisfies Faults;
+
+function reportDown({ cluster, random, timeoutMs, after }: Trouble, victim: Host): void {
+  for (const host of cluster.hosts) {
+    if (host !== victim && happens(random, 0.9)) after(between(random, 0, timeoutMs / 10), () => host.reportDown(victim.id));
+  }
+}

@@ -169,6 +169,8 @@ function drawLimits(
     readsDelayedMin: pick(rounds, [1, 2, 8]),
     readDelayMs: pick(rounds, [0, 2, 10]),
     clockRatioMax,
+    leaseMsMax: electionTimeoutMs,
+    leaseIdleMs: electionTimeoutMs * pick(rounds, [0.2, 2, 100]),
     leaseMarginMs: 1,
     payloadBytesMax,
     ...drawBatchDelay(company),

@@ -46,6 +46,8 @@ export class Host {
   clockRate = 1;
   /** How likely the power fails at each call for disk or network. */
   suddenDeath = 0;
+  /** Multiplies the election timeout from the next start on. */
+  timeoutFactor = 1;
   private incarnation: Incarnation | null = null;
   private incarnations = 0;
   private asleep = false;
@@ -155,6 +157,7 @@ export class Host {
         directoryNumber: this.disk.directoryNumber,
         storage: this.disk.open(),
         snapshots: this.disk.openSnapshots(),
+        timeoutFactor: this.timeoutFactor,
         owner: this,
         clock: { offsetMs: between(this.random, 0, 1e6), rate: this.clockRate },
         onLeaving: () => this.maybeDie(),
@@ -214,6 +217,11 @@ export class Host {
   setClockRate(rate: number): void {
     this.clockRate = rate;
     this.incarnation?.clock.setRate(rate);
+  }
+
+  /** Reports to the node that `peer` refuses connections. */
+  reportDown(peer: NodeId): void {
+    this.arrive("input", () => this.running.transport.onPeerDown?.(peer));
   }
 
   leapClock(forwardMs: number): void {

@@ -2,7 +2,7 @@
 import { textOf } from "../../events/mod.ts";
 import type { Spaces } from "../../kv/mod.ts";
 import type { Random } from "../../lib/random.ts";
-import { Node } from "../../node/mod.ts";
+import { Node, type NodeLimits } from "../../node/mod.ts";
 import {
   type Entry,
   type DirectoryNumber,
@@ -31,6 +31,8 @@ export interface IncarnationOptions {
   readonly directoryNumber: DirectoryNumber;
   readonly storage: Storage;
   readonly snapshots: SnapshotStore;
+  /** Multiplies the election timeout of the plan. */
+  readonly timeoutFactor: number;
   /** Runs the timers of the node. */
   readonly owner: ClockOwner;
   /** What the clock shows at the start, and how fast it runs. */
@@ -76,7 +78,7 @@ export class Incarnation {
         pid: number,
         servers: [],
         bootstrap: founders.voters.includes(id) ? founders : noMembership,
-        limits: plan.limits,
+        limits: scaleTimeouts(plan.limits, options.timeoutFactor),
         transportKind: "simulated",
         clusterKey: null,
       },
@@ -156,4 +158,8 @@ export class Incarnation {
     safety.applied.onApplied(entry, stateHash);
     reference.spaces.checkList(entry.index, spaces.list);
   }
+}
+
+function scaleTimeouts(limits: NodeLimits, factor: number): NodeLimits {
+  return { ...limits, electionTimeoutMs: factor * limits.electionTimeoutMs, heartbeatMs: Math.min(1, factor) * limits.heartbeatMs };
 }

@@ -24,6 +24,8 @@ export interface DialerOptions {
   readonly limits: TcpLimits;
   readonly logger: Logger;
   readonly counters: TransportCounters;
+  /** Called at the first refused attempt after a connection was lost. */
+  readonly onDown: () => void;
 }
 
 /** A connection that is up. What waits on it dies with it. */
@@ -58,6 +60,8 @@ export class Dialer {
   /** By how much the limit of time for a connection on which nothing moves is multiplied now. */
   private patience = 1;
   private closed = false;
+  /** Whether a connection was established since {@link DialerOptions.onDown} was last called. */
+  private wasUp = false;
   private hasWarned = false;
   /** What the log says last: whether the peer is connected. */
   private saysConnected = false;
@@ -189,6 +193,7 @@ export class Dialer {
     const queue = new SendQueue(socket, this.options.clusterId);
     this.link = { queue, sinceMs: performance.now(), isUsed: false, givesSigns: false, unheardSinceMs: null };
     this.options.counters.connectionsOpened++;
+    this.wasUp = true;
     this.failure = "";
     if (!this.isDoubted) this.say(true, {});
   }
@@ -208,6 +213,9 @@ export class Dialer {
     clearTimeout(this.timer);
     socket.destroy();
     if (!this.closed) this.redial(lastedMs);
+    if (reason !== "ECONNREFUSED" || !this.wasUp) return;
+    this.wasUp = false;
+    this.options.onDown();
   }
 
   /** The peer was there, and there was no connection with TLS: it speaks none yet, or a certificate is wrong. */

@@ -34,6 +34,7 @@ export interface TcpOptions {
 
 export class TcpTransport implements Transport {
   onMessage: (message: Message) => void = () => undefined;
+  onPeerDown: (peer: NodeId) => void = () => undefined;
   readonly counters = newTransportCounters();
   private readonly dialers = new Map<NodeId, { readonly peer: TcpPeer; readonly dialer: Dialer }>();
   /** When connections to removed peers are closed: until then they can still be notified of their removal. */
@@ -93,7 +94,8 @@ export class TcpTransport implements Transport {
       const known = this.dialers.get(peer.id);
       if (known?.peer.host === peer.host && known.peer.port === peer.port) continue;
       known?.dialer.close();
-      const dialer = new Dialer({ peer, clusterId, proof: this.proof, tls, limits, logger, counters });
+      const onDown = (): void => this.onPeerDown(peer.id);
+      const dialer = new Dialer({ peer, clusterId, proof: this.proof, tls, limits, logger, counters, onDown });
       this.dialers.set(peer.id, { peer, dialer });
       if (this.sweeper !== null && !this.closed) dialer.start();
     }
