@@ -4,7 +4,6 @@ import type { Log } from "./log.ts";
 import { votersOf } from "./membership.ts";
 import { quorumValue } from "./quorum.ts";
 import type { Leader } from "./roles.ts";
-import { markSpareFollowers } from "./spare_followers.ts";
 import type { RaftState } from "./state.ts";
 import type { EntryId, Index, NodeId } from "./types.ts";
 
@@ -18,7 +17,6 @@ export function maybeCommit(state: RaftState, leader: Leader): void {
   if (followersKnowCommit(state, leader)) leader.newsFrom = state.now + state.options.commitNewsMs;
   const first = log.commitIndex + 1;
   log.commitTo(index);
-  markSpareFollowers(state, leader);
   tellCommitted(state, first, storedBy(state, leader, index));
   for (
     let first = leader.proposed.peek();

@@ -49,12 +49,26 @@ function tellIfLost(state: RaftState, peer: NodeId, progress: Progress): void {
 /** The commit index in a heartbeat must not exceed what the follower is known to store (rule L3). */
 export function sendHeartbeat(
   state: RaftState,
-  { to, progress, round, rests, leaseMs }: { to: NodeId; progress: Progress; round: number; rests: boolean; leaseMs: Millis },
+  {
+    to,
+    progress,
+    round,
+    rests,
+    leaseMs,
+  }: { to: NodeId; progress: Progress; round: number; rests: boolean; leaseMs: Millis },
 ): void {
   const commitIndex = Math.min(progress.matchIndex, state.log.commitIndex);
   progress.onHeartbeatSent(round, state.now);
   const { session } = progress;
-  state.send({ kind: "Heartbeat", ...state.envelope(to), commitIndex, round, session, leaseMs, ...(rests && { rests }) });
+  state.send({
+    kind: "Heartbeat",
+    ...state.envelope(to),
+    commitIndex,
+    round,
+    session,
+    leaseMs,
+    ...(rests && { rests }),
+  });
 }
 
 /** Whether a quorum answered within the time that a peer may be silent: otherwise another node may lead by now (rules E2 and E5). */

@@ -5,7 +5,6 @@ import { maybeBind, maybeEndChange } from "./membership_change.ts";
 import { readsDeadline } from "./read_index.ts";
 import { replicateTo } from "./replication.ts";
 import type { Leader } from "./roles.ts";
-import { batchesDeadline } from "./spare_followers.ts";
 import type { RaftState } from "./state.ts";
 import { becomeFollower } from "./transitions.ts";
 import type { Millis } from "./types.ts";
@@ -44,7 +43,6 @@ export function leaderDeadline(state: RaftState, leader: Leader): Millis {
   return Math.min(
     leader.heartbeatDeadline,
     leader.newsFrom > state.now ? leader.newsFrom : Infinity,
-    batchesDeadline(state, leader),
     readsDeadline(state, leader),
     leader.transfer?.deadline ?? Infinity,
   );

@@ -257,15 +257,6 @@ export class Log {
     return entries;
   }
 
-  /** Whether the entries from `from` on are all in memory, and have less payload than `bytes`. */
-  endsWithin({ from, bytes }: { readonly from: Index; readonly bytes: number }): boolean {
-    if (from < this.tailStart) return false;
-    let left = bytes;
-    for (let at = from - this.tailStart; at < this.tail.length && left > 0; at++)
-      left -= this.tail[at]?.payload.length ?? 0;
-    return left > 0;
-  }
-
   /** Lets go of the oldest entries in memory that are durable and applied, until half of the limit is left. */
   private trimTail(): void {
     const { tailBytesMax } = this.options;

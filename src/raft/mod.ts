@@ -15,7 +15,6 @@
  * | heartbeats, and whether a quorum still answers | `heartbeats.ts` |
  * | log replication (§5.3): a proposal, the sender, the receiver | `proposals.ts`, `replication.ts`, `append_entries.ts` |
  * | what a leader knows of each follower: nextIndex, matchIndex, what is in flight | `progress.ts`, `inflights.ts` |
- * | batches for followers that commits do not wait for | `spare_followers.ts` |
  * | commitment (§5.4.2) | `commitment.ts`, `quorum.ts` |
  * | the log: its tail in memory, truncation, terms | `log.ts`, `term_runs.ts` |
  * | log compaction (§7): what may go, the sender of a snapshot, the receiver | `log_compaction.ts`, `send_snapshot.ts`, `chunk_window.ts`, `install_snapshot.ts` |

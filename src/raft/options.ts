@@ -18,8 +18,6 @@ export interface RaftOptions extends AdaptiveTimeoutOptions {
   readonly restAfterMs?: Millis;
   /** How long followers may wait to hear that an entry is committed, for the next entry to tell them: it costs as many messages as an entry. */
   readonly commitNewsMs: Millis;
-  /** How long small entries may wait for more before they are sent to a follower that the last commit did not need; left out: not at all. */
-  readonly spareDelayMs?: Millis;
   /** How long reads may wait for the round of earlier ones to be answered before they begin another. */
   readonly readRoundMs: Millis;
   /** How many times as fast as another's the clock of any node may run, at most: leases trust this, and nothing else does (rule R4). */

@@ -30,10 +30,6 @@ export class Progress {
   sending: ChunkWindow | null = null;
   /** The commit index that was last sent to the follower. */
   commitIndexSent: Index = 0;
-  /** Whether the newest commit was made without it. */
-  isSpare = false;
-  /** When entries were last sent to it; -Infinity where the next ones must not wait. */
-  batchingSince: Millis = -Infinity;
   /** Echoed by the follower; answers of another session do not count (rule L11). */
   session: number;
   /** The data directory that it is counted on; 0 before it has answered or voted for this leader (rule P13). */

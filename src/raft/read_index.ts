@@ -32,8 +32,6 @@ function answerRead(
   }
   const { from, request, boot } = reader;
   leader.newsFrom = Math.min(leader.newsFrom, state.now); // it waits until it knows that so much is committed
-  const progress = leader.progress.get(from);
-  if (progress !== undefined) progress.batchingSince = -Infinity; // and until it has those entries
   state.send({ kind: "ReadIndexResponse", ...state.envelope(from), request, boot, ...answer });
 }
 

@@ -8,7 +8,6 @@ import { confirmReads } from "./read_index.ts";
 import { maybeRest } from "./quiescence.ts";
 import type { Leader } from "./roles.ts";
 import { onChunkAnswered, onSnapshotLook, sendSnapshot } from "./send_snapshot.ts";
-import { batchedUntil } from "./spare_followers.ts";
 import type { RaftState } from "./state.ts";
 import type { DirectoryNumber, Entry, NodeId } from "./types.ts";
 
@@ -39,12 +38,10 @@ export function replicateTo(
     sendSnapshot(state, leader, { to, progress });
     return;
   }
-  if (batchedUntil(state, leader, progress) !== null) return;
   while (!progress.paused && progress.nextIndex <= state.log.lastIndex) {
     const { nextIndex } = progress;
     const range = { from: nextIndex, to: state.log.lastIndex, bytesMax: state.options.appendBytesMax };
     sendAppend(state, { to, progress, entries: state.log.entries(range) });
-    progress.batchingSince = state.now;
   }
   if (progress.paused) return;
   const isNews = progress.commitIndexSent < state.log.commitIndex && state.now >= leader.newsFrom;

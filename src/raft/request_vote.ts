@@ -3,7 +3,6 @@ import type { FactsOf } from "../events/mod.ts";
 import { refuseDirectory } from "./directories.ts";
 import { hasQuorumContact } from "./heartbeats.ts";
 import type { RequestPreVote, RequestVote } from "./message.ts";
-import { campaignForSpare } from "./spare_followers.ts";
 import type { RaftState } from "./state.ts";
 import type { EntryId } from "./types.ts";
 
@@ -29,7 +28,6 @@ export function answerPreVote(state: RaftState, message: RequestPreVote): void {
   const granted = refusal === null;
   if (granted) state.tell({ kind: "pre-vote-granted", facts: { candidate: message.from, forTerm: message.term } });
   else tellRefusal(state, "pre-vote-refused", message, refusal);
-  if (refusal === "log-behind") campaignForSpare(state);
   state.send({
     kind: "RequestPreVoteResponse",
     ...state.envelope(message.from),

@@ -259,12 +259,6 @@ export class RaftState {
     this.setElectionTimer(this.campaignMs);
   }
 
-  /** Cuts short what is left of the timeout; still at random, because other nodes may have the same reason. */
-  shortenElectionTimer(): void {
-    const waitMs = this.random.integer(0, Math.ceil(this.silenceMs / 10));
-    this.electionDeadline = Math.min(this.electionDeadline, this.now + waitMs);
-  }
-
   /**
    * Draws a fresh timeout, so that two nodes seldom campaign together again (§5.2). A long one is drawn from a narrower range: it is
    * twice as wide as what was late, and clients wait meanwhile.

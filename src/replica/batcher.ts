@@ -49,11 +49,6 @@ export class Batcher {
     if (this.open.length >= this.payloadBytesMax) this.seal();
   }
 
-  /** Requests in the open batch. */
-  get openRequests(): number {
-    return this.parts.length;
-  }
-
   /** Whether all that waits is one open batch of less than `bytesMin`. */
   isSmall(bytesMin: number): boolean {
     return this.sealed.length === 0 && this.open.length < bytesMin;

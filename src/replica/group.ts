@@ -222,7 +222,7 @@ export class Group<M extends Machine = Machine> {
   /** Hands what has arrived in this turn to the core, but for what waits for more. `now` is no earlier than its arrival. */
   submit(now: Millis): void {
     this.reads.submit(now);
-    this.writes.submit(now);
+    this.writes.submit();
   }
 
   private submitAll(now: Millis): void {

@@ -24,11 +24,6 @@ export interface ReplicaLimits {
    */
   readonly commitNewsMs: number;
   /**
-   * How long small entries may wait for more before they are sent to a follower that the last commit did not need. So much can it lag, and so
-   * long does one commit wait where a needed follower fails. Left out: not at all. Milliseconds.
-   */
-  readonly spareDelayMs?: number;
-  /**
    * How long reads may wait for the round of earlier ones to be answered, to share the next round with all that come meanwhile:
    * each costs every node a message and a turn. Longer than a round takes between near machines. Milliseconds.
    */
@@ -54,14 +49,10 @@ export interface ReplicaLimits {
   /** Where a batch is sealed although more commands wait: bigger ones gain no throughput and cost latency. Bytes. */
   readonly payloadBytesMax: number;
   /**
-   * While so many proposals are not committed, a batch of less than {@link batchBytesMin} waits for more commands: an entry costs
-   * every node a message and a write, whatever it holds.
+   * Group commit: while this many entries are uncommitted, a batch smaller than {@link batchBytesMin} stays open until
+   * the next commit. With a depth of 1, a write would often wait for two round trips.
    */
   readonly uncommittedProposalsMax: number;
-  /** While fewer are, and after a commit for the next commands of the clients that it answered, it waits so long at most. Milliseconds. */
-  readonly writeDelayMs: number;
-  /** Requests with the commands of many clients wait as long as a commit takes, but no longer than this. Milliseconds. */
-  readonly writeDelayMsMax: number;
   /** Enough for an entry of its own. Bytes. */
   readonly batchBytesMin: number;
   /** The most payload that one AppendEntries carries. Bytes. */
@@ -111,7 +102,6 @@ export const defaultReplicaLimits: ReplicaLimits = {
   heartbeatMs: 80,
   restAfterMs: 250,
   commitNewsMs: 5,
-  spareDelayMs: 5,
   readRoundMs: 5,
   readsDelayedMin: 8,
   readDelayMs: 2,
@@ -120,10 +110,8 @@ export const defaultReplicaLimits: ReplicaLimits = {
   leaseIdleMs: 60_000,
   leaseMarginMs: 5,
   payloadBytesMax: 512 * 1024,
-  uncommittedProposalsMax: 2,
+  uncommittedProposalsMax: 4,
   batchBytesMin: 32 * 1024,
-  writeDelayMs: 2,
-  writeDelayMsMax: 10,
   appendBytesMax: 1024 * 1024,
   inflightMessagesMax: 256,
   inflightBytesMax: 16 * 1024 * 1024,

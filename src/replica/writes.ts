@@ -2,7 +2,6 @@
 import { ByteWriter } from "../lib/byte_writer.ts";
 import type { Entry, EntryId, Index, Millis, Raft } from "../raft/mod.ts";
 import { Admission } from "./admission.ts";
-import { BatchDelay } from "./batch_delay.ts";
 import { Batcher } from "./batcher.ts";
 import type { GroupMetrics } from "./group_metrics.ts";
 import type { ReplicaLimits } from "./limits.ts";
@@ -15,12 +14,11 @@ import { Waiters } from "./waiters.ts";
 export class Writes {
   private readonly admission: Admission;
   private readonly batcher: Batcher;
-  private readonly delay: BatchDelay;
   private readonly waiters: Waiters;
   private readonly results = new ByteWriter(4096);
 
   constructor(
-    limits: ReplicaLimits,
+    private readonly limits: ReplicaLimits,
     private readonly raft: Raft,
     private readonly ports: {
       readonly now: () => Millis;
@@ -31,7 +29,6 @@ export class Writes {
     this.admission = new Admission(limits);
     this.batcher = new Batcher(limits.payloadBytesMax, ports.format);
     this.waiters = new Waiters(ports.format);
-    this.delay = new BatchDelay(limits);
   }
 
   /** Queues the commands of a client, or refuses them at once where too much waits already. */
@@ -69,11 +66,12 @@ export class Writes {
     this.batcher.add(request, { count: request.count, done });
   }
 
-  /** Proposes what is queued, unless it is worth waiting for more. */
-  submit(now: Millis): void {
+  /** Group commit: proposes the queued commands, unless the pipeline is full and they make only a small entry. */
+  submit(): void {
     const { log, role } = this.raft.view;
-    const underway = role.kind === "leader" ? log.lastIndex - log.commitIndex : 0;
-    if (!this.delay.waits(now, { batcher: this.batcher, underway })) this.propose();
+    const { uncommittedProposalsMax, batchBytesMin } = this.limits;
+    const isFull = role.kind === "leader" && log.lastIndex - log.commitIndex >= uncommittedProposalsMax;
+    if (!isFull || !this.batcher.isSmall(batchBytesMin)) this.propose();
   }
 
   /** Proposes all that is queued, as far as the core takes it. */
@@ -86,7 +84,6 @@ export class Writes {
         return;
       }
       this.batcher.drop();
-      this.delay.onProposed(batch.parts, this.ports.now());
       this.waiters.add(proposal.id, batch.parts);
       this.ports.metrics.onProposed(proposal.id.index, this.ports.now());
     }
@@ -122,9 +119,9 @@ export class Writes {
     this.refuseQueued();
   }
 
-  /** When {@link submit} or {@link tick} has something to do next. */
+  /** When {@link tick} has something to do next. */
   get deadline(): Millis {
-    return Math.min(this.delay.deadline, this.waiters.deadline);
+    return this.waiters.deadline;
   }
 
   tick(now: Millis): void {

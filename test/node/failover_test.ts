@@ -42,6 +42,7 @@ test("E9 the next follower campaigns if the first one is behind", () => {
   cluster.settle();
   cluster.crash(leader.id);
   for (const { id } of followers) cluster.transports.get(id)?.onPeerDown?.(leader.id);
+  cluster.settle();
   cluster.advance(60);
   expect(followers.map(leads)).toEqual([false, true]);
 });
@@ -61,6 +62,7 @@ test("E9 R4 followers wait for a lease that is in use, and only for such a lease
     cluster.advance(isInUse ? 1 : cluster.limits.leaseIdleMs + 1000);
     cluster.isolate(leader.id);
     for (const { id } of followers) cluster.transports.get(id)?.onPeerDown?.(leader.id);
+    cluster.settle();
     cluster.advance(100);
     expect([holdsLease(cluster, leader), followers.some(leads)]).toEqual([isInUse, !isInUse]);
     cluster.until(() => followers.some(leads));

@@ -186,7 +186,7 @@ test("a write of one group that is on disk lets go no promise of another (rule G
   }
   const before = matched(b);
   for (let i = 0; i < 5; i++) for (const group of [a, b]) cluster.putIn(group, "key", `${i}`);
-  cluster.advance(10); // a spare follower gets its entries
+  cluster.advance(10); // followers learn of the commit
   expect(matched(b)).toBe(before);
   expect(matched(a)).toBe(cluster.leader(a).status(a).last_index);
   for (const confirm of held.splice(0)) confirm();

@@ -43,8 +43,8 @@ test("a node alone acknowledges nothing before its disk has it (rule P2)", () =>
   expect(put.end?.kind).toBe("applied");
 });
 
-test("a small batch waits a moment for more commands while a proposal is in flight, and longer while two are; a large one does not, nor what comes before a transfer", () => {
-  const limits = { uncommittedProposalsMax: 2, batchBytesMin: 1000, writeDelayMs: 2 };
+test("a small batch waits only while the pipeline is full; a large one does not, nor what comes before a transfer", () => {
+  const limits = { uncommittedProposalsMax: 2, batchBytesMin: 1000 };
   const cluster = new TestCluster({ nodes: 1, autoComplete: false, limits });
   cluster.until(() => {
     cluster.disk(1).completeAll();
@@ -60,12 +60,8 @@ test("a small batch waits a moment for more commands while a proposal is in flig
     return writing;
   };
   const puts = ["1", "2", "3"].map(put);
-  expect(entries()).toBe(1);
-  cluster.advance(1);
-  puts.push(put("4"));
-  expect(entries()).toBe(1);
-  cluster.advance(1); // since the second came
   expect(entries()).toBe(2);
+  puts.push(put("4"));
   puts.push(put("5"));
   cluster.advance(20);
   expect(entries()).toBe(2);
@@ -79,8 +75,6 @@ test("a small batch waits a moment for more commands while a proposal is in flig
   expect(entries()).toBe(4);
   cluster.disk(1).completeAll();
   cluster.settle();
-  expect(entries()).toBe(4); // the answered clients could ask again
-  cluster.advance(2);
   expect(entries()).toBe(5);
   cluster.disk(1).completeAll();
   cluster.settle();
@@ -139,6 +133,7 @@ test("a leader answers reads from its lease without a round, and a follower by o
   const leader = cluster.leader();
   const follower = cluster.follower();
   cluster.put(leader, "a", "1");
+  cluster.get(leader, "a", "lease"); // the first lease read makes the leader acquire a lease
   cluster.advance(2 * cluster.limits.heartbeatMs);
   const sent = leader.status(0).transport.messagesSent;
   const get = cluster.get(leader, "a", "lease");
@@ -154,6 +149,7 @@ describe("where many reads come at a time", () => {
     const cluster = new TestCluster({ nodes: 3, limits: { readsDelayedMin: 3, readDelayMs: 10, readRoundMs: 0 } });
     const leader = cluster.leader();
     cluster.put(leader, "a", "1");
+    cluster.get(leader, "a", "lease"); // the first lease read makes the leader acquire a lease
     cluster.advance(2 * cluster.limits.heartbeatMs);
     for (let i = 0; i < 3; i++) cluster.get(leader, "a");
     cluster.settle();
@@ -212,7 +208,10 @@ describe("where many reads come at a time", () => {
 test("a leader that is cut off answers no read once its lease has run out (rules R4 and R7)", () => {
   const cluster = new TestCluster({ nodes: 3 });
   const leader = cluster.leader();
+  cluster.get(leader, "a", "lease"); // the first lease read makes the leader acquire a lease
   cluster.advance(2 * cluster.limits.heartbeatMs);
+  cluster.get(leader, "a"); // a round that renews the lease
+  cluster.settle();
   cluster.isolate(leader.id);
   const early = cluster.get(leader, "a", "lease");
   cluster.settle();

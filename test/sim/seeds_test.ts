@@ -6,7 +6,7 @@ import { tracesHere, tracesOf } from "./seed_traces.ts";
 import { surviveSeeds } from "./survive_seeds.ts";
 
 // More seeds, and the same ones on two runtimes, are in test/long.
-test("2 seeds", () => surviveSeeds(1, 2), 300_000);
+test("4 seeds", () => surviveSeeds(1, 4), 300_000);
 
 test("seed 800127: a retransmitted pre-vote does not count against the healed cluster", () => {
   expect(runSeed(800127).failure).toBe(null);

@@ -1,7 +1,9 @@
 /** Whoever reads a TCP connection tells so now and then: a way that is cut is noticed though the system says nothing. */
 import { expect, test } from "bun:test";
+import type { Socket } from "node:net";
+import { freePort } from "../helpers/free_port.ts";
 import { frameOf, heartbeat } from "./frames.ts";
-import { connectRaw, pause, until, withBarePeer, withNode2 } from "./tcp_world.ts";
+import { connectRaw, listenRaw, pause, portOf, tcpNode, until, withBarePeer, withNode2 } from "./tcp_world.ts";
 
 test("messages go to a new connection when the peer gives no sign any more that anything comes", async () => {
   await withBarePeer({ limits: { drainTimeoutMs: 100 }, paused: false }, async (node, sockets) => {
@@ -55,4 +57,27 @@ test("received bytes are acknowledged to peers, repeatedly, and to no unknown ho
     expect(signs).toEqual({ peer: 3, stranger: 0 });
     for (const { socket } of [peer, stranger]) socket.destroy();
   });
+});
+
+test("a peer is reported as down when it refuses to reconnect, not when it only closes a connection", async () => {
+  const sockets: Socket[] = [];
+  const server = await listenRaw({ port: 0, paused: false, onSocket: (socket) => sockets.push(socket) });
+  const node = tcpNode({ self: 1, port: await freePort(), peers: { 2: portOf(server) }, limits: {} });
+  const down: number[] = [];
+  node.onPeerDown = (peer) => down.push(peer);
+  await node.listen();
+  try {
+    await until(() => node.connected(2) && sockets.length === 1);
+    sockets[0]?.destroy();
+    await until(() => node.connected(2) && sockets.length === 2);
+    expect(down).toEqual([]);
+    server.close();
+    sockets[1]?.destroy();
+    await until(() => down.length > 0);
+    expect(down).toEqual([2]);
+  } finally {
+    node.close();
+    for (const socket of sockets) socket.destroy();
+    if (server.listening) server.close();
+  }
 });

@@ -69,6 +69,7 @@ export const leaseFaults = {
 
 function reportDown({ cluster, random, timeoutMs, after }: Trouble, victim: Host): void {
   for (const host of cluster.hosts) {
-    if (host !== victim && happens(random, 0.9)) after(between(random, 0, timeoutMs / 10), () => host.reportDown(victim.id));
+    if (host !== victim && happens(random, 0.9))
+      after(between(random, 0, timeoutMs / 10), () => host.reportDown(victim.id));
   }
 }

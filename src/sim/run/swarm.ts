@@ -164,7 +164,6 @@ function drawLimits(
     silenceTimeoutsMax: defaultLimits.silenceTimeoutsMax,
     campaignTimeoutsMax: defaultLimits.campaignTimeoutsMax,
     commitNewsMs: pick(news, [0, 0, 2, 5, 20]),
-    spareDelayMs: pick(news, [0, 5, 5, 20]),
     readRoundMs: pick(rounds, [0, 2, 5, 20]),
     readsDelayedMin: pick(rounds, [1, 2, 8]),
     readDelayMs: pick(rounds, [0, 2, 10]),
@@ -173,7 +172,7 @@ function drawLimits(
     leaseIdleMs: electionTimeoutMs * pick(rounds, [0.2, 2, 100]),
     leaseMarginMs: 1,
     payloadBytesMax,
-    ...drawBatchDelay(company),
+    ...drawBatching(company),
     appendBytesMax: small(1, 500, defaultLimits.appendBytesMax),
     inflightMessagesMax: small(1, 4, defaultLimits.inflightMessagesMax),
     inflightBytesMax: small(1, 500, defaultLimits.inflightBytesMax),
@@ -194,12 +193,11 @@ function drawLimits(
 }
 
 /** Mostly every batch leaves at once, so that much is in flight; else small batches wait for more commands, as they do by default. */
-function drawBatchDelay(
-  random: Random,
-): Pick<NodeLimits, "uncommittedProposalsMax" | "batchBytesMin" | "writeDelayMs" | "writeDelayMsMax"> {
-  const company = { uncommittedProposalsMax: random.integer(1, 3), writeDelayMsMax: defaultLimits.writeDelayMsMax };
-  if (!happens(random, 0.3)) return { ...company, batchBytesMin: 0, writeDelayMs: 0 };
-  return { ...company, batchBytesMin: random.integer(50, 1000), writeDelayMs: random.integer(0, 20) };
+function drawBatching(random: Random): Pick<NodeLimits, "uncommittedProposalsMax" | "batchBytesMin"> {
+  return {
+    uncommittedProposalsMax: random.integer(1, 4),
+    batchBytesMin: happens(random, 0.3) ? random.integer(50, 1000) : 0,
+  };
 }
 
 /** Snapshots so often, and in such small pieces, that everything happens in the middle of one. */

@@ -161,5 +161,9 @@ export class Incarnation {
 }
 
 function scaleTimeouts(limits: NodeLimits, factor: number): NodeLimits {
-  return { ...limits, electionTimeoutMs: factor * limits.electionTimeoutMs, heartbeatMs: Math.min(1, factor) * limits.heartbeatMs };
+  return {
+    ...limits,
+    electionTimeoutMs: factor * limits.electionTimeoutMs,
+    heartbeatMs: Math.min(1, factor) * limits.heartbeatMs,
+  };
 }
