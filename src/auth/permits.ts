@@ -107,6 +107,7 @@ export function lackOfQuery(query: Query, rights: Rights): Lack | null {
       return rights.mayRead(query) ? null : { kind: "range", access: "read", range: copied(query) };
     case "lease": // its keys are looked at in the answer
     case "leases":
+    case "aliases":
     case "settings":
       return null;
     default:

@@ -7,6 +7,9 @@ import {
   changesScanMax,
   writeChangesAnswer,
   writeUnreadable,
+  aliasedIdMin,
+  keyBytes,
+  keyText,
 } from "../wire/mod.ts";
 import type { ReadableChanges, ReadableKeys } from "./readable_keys.ts";
 import { lowerBound, noRow, type Row, upperBound } from "./memory/mod.ts";
@@ -15,6 +18,8 @@ import { lowerBound, noRow, type Row, upperBound } from "./memory/mod.ts";
 export function answerChanges(keys: ReadableKeys, query: ChangesQuery, answers: ByteWriter): void {
   const { history, revision } = keys;
   const { compactedRevision } = history;
+  if (query.extended === true && query.from.revision === compactedRevision && keys.compactedKeys.keys.length > 0)
+    return answerCompactedRevision(keys, query, answers);
   if (query.from.revision <= compactedRevision) {
     writeUnreadable(answers, { revision, asked: query.from.revision, compactedRevision });
     return;
@@ -31,9 +36,39 @@ export function answerChanges(keys: ReadableKeys, query: ChangesQuery, answers: 
     const change = changeOf(keys, row, query);
     bytes += changeBytes(change);
     if (changes.length > 0 && bytes > changesAnswerBytesMax) break;
-    changes.push(change);
+    changes.push(query.extended === true ? withAliases(keys, change) : change);
   }
   writeChangesAnswer(answers, { revision, next: placeOf(keys, offset, query.from), changes });
+}
+
+/** The versions that these changes replaced are compacted, so no change has a previous version. */
+function answerCompactedRevision(keys: ReadableKeys, query: ChangesQuery, answers: ByteWriter): void {
+  const { from, only } = query;
+  const { keys: changed } = keys.compactedKeys;
+  const [start, end] = [keyText(query.start), query.end === null ? null : keyText(query.end)];
+  const tombstone = { createRevision: 0, modRevision: from.revision, version: 0, lease: 0, value: new Uint8Array(0) };
+  const changes: Change[] = [];
+  const last = Math.min(changed.length, from.skip + changesScanMax);
+  let { skip } = from;
+  for (let bytes = 0; skip < last && bytes < changesAnswerBytesMax; skip++) {
+    const text = changed[skip] ?? "";
+    if (text < start || (end !== null && text >= end)) continue;
+    const key = keyBytes(text);
+    const row = keys.findAt(key, from.revision);
+    if (only !== null && (row === noRow) !== (only === "delete")) continue;
+    const change = { key, state: row === noRow ? tombstone : keys.versions.state(row), previous: null };
+    bytes += changeBytes(change);
+    changes.push(withAliases(keys, change));
+  }
+  const next = skip < changed.length ? { ...from, skip } : { revision: from.revision + 1, skip: 0 };
+  writeChangesAnswer(answers, { revision: keys.revision, next, changes });
+}
+
+function withAliases(keys: ReadableKeys, change: Change): Change {
+  const { lease } = change.state;
+  const previousLease = change.previous?.lease ?? 0;
+  if (Math.max(lease, previousLease) < aliasedIdMin) return change;
+  return { ...change, aliases: [keys.aliasOf(lease), keys.aliasOf(previousLease)] };
 }
 
 function firstFrom(history: ReadableChanges, { revision, skip }: ChangesPlace): number {

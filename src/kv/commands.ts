@@ -29,6 +29,8 @@ import {
   spaceIdBody,
   spaceProblemBody,
   writeResult,
+  levelOf,
+  retainsChanges,
 } from "../wire/mod.ts";
 import type { KeySpace } from "./key_space.ts";
 import { applyLease, type LeaseOutcome } from "./lease_commands.ts";
@@ -92,10 +94,13 @@ function* workOn(state: StoreState, command: CommandCursor, result: ResultDraft,
       finish(result, yield* deleteRange(keys, command.rangeView(), () => (keys.revision = revision), pace));
       break;
     }
-    case "compact":
-      yield* keys.compact(decodeCompact(command.body()), pace);
+    case "compact": {
+      const retain = retainsChanges(command.body());
+      if (retain) raiseToEtcdLevel(state);
+      yield* keys.compact(decodeCompact(command.body()), pace, { retain });
       finish(result, 0);
       break;
+    }
     case "set":
       state.settings = { ...state.settings, ...decodeSettings(command.body()) };
       finish(result, 0);
@@ -145,6 +150,7 @@ function* workOn(state: StoreState, command: CommandCursor, result: ResultDraft,
     }
     case "lease": {
       const request = decodeLease(command.body());
+      if (request.kind === "grant" && request.etcd !== undefined) raiseToEtcdLevel(state);
       const forbidden =
         request.kind === "revoke" || request.kind === "renew" ? yield* forbiddenKey(state, request, at) : null;
       const outcome: LeaseOutcome =
@@ -174,6 +180,11 @@ function changeRecords(state: StoreState, body: Uint8Array, result: ResultDraft)
   finish(result, 0);
   if (typeof after === "string") result.status = "preconditionFailed";
   else state.records = after;
+}
+
+/** Levels are agreed in the `default` space. Another space needs the level too, because it selects the image format. */
+function raiseToEtcdLevel(state: StoreState): void {
+  state.level = Math.max(state.level, levelOf.etcd);
 }
 
 function changeSpaces(state: StoreState, body: Uint8Array, result: ResultDraft): void {

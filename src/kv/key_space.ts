@@ -29,6 +29,7 @@ import {
 import { Leases } from "./leases.ts";
 import { recordHash, StateHash } from "./state_hash.ts";
 import type { Pace, Work } from "./work.ts";
+import { CompactedKeys } from "./compacted_keys.ts";
 
 /** How much more it takes to delete a key that has to be taken from its lease. */
 const leasedKeyWeight = 7;
@@ -42,6 +43,7 @@ export class KeySpace {
   readonly history = new History(this.versions);
   /** Invariant: a key is attached to the lease that its newest version names, which exists. */
   readonly leases = new Leases();
+  compactedKeys = new CompactedKeys();
   /** For the value of the put that is carried out. */
   readonly scratch = new Scratch();
   /** The keys of which a version can be read, tombstones included. */
@@ -83,6 +85,10 @@ export class KeySpace {
     const { found, seen, count } = batch;
     versions.prefetch({ rows: found, seen, count });
     for (let i = 0; i < count; i++) if (versions.isTombstone(found[i] ?? noRow)) found[i] = noRow;
+  }
+
+  aliasOf(lease: number): bigint {
+    return this.leases.aliases.of(lease);
   }
 
   /** The state of a version, good only until the next call; null for none. */
@@ -187,20 +193,25 @@ export class KeySpace {
   }
 
   /** Forgets everything that only revisions below `revision` show. Goes no further than the newest revision, and never back. */
-  *compact(revision: number, pace: Pace): Work {
+  *compact(revision: number, pace: Pace, { retain = false } = {}): Work {
     const target = Math.min(revision, this.revision);
     if (target <= this.history.compactedRevision) return;
     this.history.compactTo(target);
-    for (let room = pace.room; this.dropChanges(room) === room; room = pace.room) if (pace.isOver(room)) yield;
+    this.compactedKeys = new CompactedKeys();
+    for (let room = pace.room; this.dropChanges(room, retain) === room; room = pace.room) if (pace.isOver(room)) yield;
+    const { aliases } = this.leases;
+    for (let room = pace.room; aliases.compact(target, room) === room; room = pace.room) if (pace.isOver(room)) yield;
     this.versions.tidy();
   }
 
   /** Drops changes that are compacted, at most `limit`. Returns how many. */
-  private dropChanges(limit: number): number {
+  private dropChanges(limit: number, retain: boolean): number {
     const { versions, table } = this;
     const { rows } = versions;
     const tombstones: Row[] = [];
     const dropped = this.history.drop(limit, (change) => {
+      if (retain && rows.modRevision(change) === this.history.compactedRevision)
+        this.compactedKeys.add(table.bytes(rows.key(change)));
       const previous = rows.previous(change);
       if (previous !== noRow) {
         this.views.keepReplaced(change, previous);

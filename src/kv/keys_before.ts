@@ -47,6 +47,14 @@ export class KeysBefore implements ReadableKeys {
     return this.keys.history.compactedRevision === this.history.compactedRevision;
   }
 
+  get compactedKeys(): ReadableKeys["compactedKeys"] {
+    return this.isWhole ? this.keys.compactedKeys : { keys: [] };
+  }
+
+  aliasOf(lease: number): bigint {
+    return this.keys.aliasOf(lease);
+  }
+
   show(row: Row): ReturnType<KeySpace["show"]> {
     return this.keys.show(row);
   }

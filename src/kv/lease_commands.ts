@@ -53,6 +53,7 @@ function* revoke(keys: KeySpace, { id, keys: attached }: Lease, pace: Pace): Wor
     if (pace.isOver(names.length)) yield;
   }
   keys.leases.end(id);
+  keys.leases.aliases.onEnded(id, keys.revision);
   return { status: "ok", changed };
 }
 

@@ -3,16 +3,19 @@
  * and no clock: each node counts from there (node/lease_keeper.ts), and the leader writes to the log when a lease is over.
  */
 import { assert } from "../lib/assert.ts";
-import { type LeaseCheckpoint, type LeaseMoment, leasesMax } from "../wire/mod.ts";
+import { type LeaseCheckpoint, type LeaseMoment, leasesMax, type EtcdGrant } from "../wire/mod.ts";
 import { LeaseKeys } from "./lease_keys.ts";
 import { newOrderedKeys } from "./memory/mod.ts";
 import { StateHash, hashOfNumbers } from "./state_hash.ts";
+import { LeaseAliases } from "./lease_aliases.ts";
 
 /** What a node must know of a lease to count its time. */
 export interface LeaseTime extends LeaseMoment {
   readonly ttlMs: number;
   /** What was left of it at the latest renewal or checkpoint. Milliseconds. */
   readonly remainingMs: number;
+  /** Set for a lease of the etcd API: a new leader counts again from `remainingMs`. */
+  readonly restarts?: boolean;
 }
 
 /** All that an image says of a lease; each key names its lease. */
@@ -43,6 +46,7 @@ export type Grant = Lease | "leaseExists" | "tooManyLeases";
 
 export class Leases {
   listener: LeaseListener | null = null;
+  readonly aliases = new LeaseAliases();
   /** In the order of their grants. */
   private readonly byId = new Map<number, Lease>();
   /** The numbers of their grants, so that a page begins without a look at the leases before it. */
@@ -77,15 +81,32 @@ export class Leases {
   }
 
   /** Grants a lease; id 0 stands for a new one, which the store chooses. */
-  grant(wanted: { readonly id: number; readonly ttlMs: number; readonly bound: boolean }): Grant {
-    const { ttlMs, bound } = wanted;
-    if (this.byId.has(wanted.id)) return "leaseExists";
+  grant(wanted: {
+    readonly id: number;
+    readonly ttlMs: number;
+    readonly bound: boolean;
+    readonly etcd?: EtcdGrant;
+  }): Grant {
+    const { ttlMs, bound, etcd } = wanted;
+    const alias = etcd?.alias ?? 0n;
+    const retainedAlias = this.aliases.of(wanted.id);
+    if (this.byId.has(wanted.id) || (retainedAlias !== 0n && retainedAlias !== alias)) return "leaseExists";
     if (this.byId.size >= this.max) return "tooManyLeases";
     let number = ++this.counted;
     while (wanted.id === 0 && this.byId.has(number)) number = ++this.counted;
     const id = wanted.id === 0 ? number : wanted.id;
     const keys = new LeaseKeys();
-    const lease = { id, ttlMs, remainingMs: ttlMs, renewal: number, granted: number, bound, keys };
+    const lease = {
+      id,
+      ttlMs,
+      remainingMs: ttlMs,
+      renewal: number,
+      granted: number,
+      bound,
+      restarts: etcd !== undefined,
+      keys,
+    };
+    this.aliases.onGranted(id, alias);
     this.add(lease);
     this.listener?.onBegun(lease);
     return lease;
@@ -132,6 +153,7 @@ export class Leases {
     const lease = this.byId.get(id);
     assert(lease !== undefined, "key attached to a lease that does not exist");
     lease.keys.add(key);
+    this.aliases.onKeyAttached(id);
   }
 
   /** Detaches `key` from its lease. */
@@ -184,12 +206,12 @@ export class Leases {
 
   /** Takes in a lease of an image, after its keys. Returns false where no store can have it. */
   restore(state: LeaseState): boolean {
-    const { id, ttlMs, remainingMs, renewal, granted, bound } = state;
+    const { id, ttlMs, remainingMs, renewal, granted, bound, restarts = false } = state;
     const keys = this.unclaimed.get(id) ?? new LeaseKeys();
     const isPossible = id > 0 && !this.byId.has(id) && granted <= renewal && remainingMs <= ttlMs;
     if (!isPossible || (bound && keys.size === 0)) return false;
     this.unclaimed.delete(id);
-    this.add({ id, ttlMs, remainingMs, renewal, granted, bound, keys });
+    this.add({ id, ttlMs, remainingMs, renewal, granted, bound, restarts, keys });
     return true;
   }
 
@@ -227,6 +249,14 @@ export class Leases {
   }
 }
 
-function hashOf({ id, ttlMs, remainingMs, renewal, granted, bound }: Lease): ReturnType<typeof hashOfNumbers> {
-  return hashOfNumbers([id, ttlMs, remainingMs, renewal, granted, bound ? 1 : 0]);
+function hashOf({
+  id,
+  ttlMs,
+  remainingMs,
+  renewal,
+  granted,
+  bound,
+  restarts,
+}: Lease): ReturnType<typeof hashOfNumbers> {
+  return hashOfNumbers([id, ttlMs, remainingMs, renewal, granted, bound ? 1 : restarts === true ? 2 : 0]);
 }

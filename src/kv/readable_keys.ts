@@ -21,6 +21,10 @@ export interface ReadableKeys {
   readonly history: ReadableChanges;
   readonly table: KeyTable;
   readonly versions: Versions;
+  /** The keys that the compacted revision changed; empty if they were not retained. */
+  readonly compactedKeys: { readonly keys: readonly string[] };
+  /** The 64-bit etcd ID of a lease, or 0. */
+  aliasOf(lease: number): bigint;
   /** The state of a version, good only until the next call; null for none. */
   show(row: Row): ReturnType<Versions["show"]> | null;
   /** The key as it is at {@link revision}; none, if it does not exist. */

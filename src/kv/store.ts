@@ -15,6 +15,7 @@ import {
   QueryCursor,
   writeGetAnswer,
   writeSettingsAnswer,
+  writeAliasesAnswer,
 } from "../wire/mod.ts";
 import { answerChanges } from "./changes.ts";
 import { Application, applyToKeys, newResult, skipAll } from "./application.ts";
@@ -203,6 +204,12 @@ export class Store implements StateMachine {
       case "leases":
         assert(options.clock !== null, "lease query without a clock");
         answerLeases(this.state.keys, decoded, options.clock, answers);
+        break;
+      case "aliases":
+        writeAliasesAnswer(
+          answers,
+          decoded.ids.map((id) => keys.aliasOf(id)),
+        );
         break;
       case "changes":
         answerChanges(keys, decoded, answers);

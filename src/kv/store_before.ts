@@ -47,6 +47,7 @@ export class StoreBefore {
       case "history":
         return keys.isWhole;
       case "settings":
+      case "aliases":
         return true;
       case "changes":
         return keys.hasRevision(query.from.revision - 1);

@@ -42,6 +42,7 @@ export class StoreState {
       this.level === 0
         ? []
         : [this.level, ...this.rules.hashNumbers(), ...this.spaces.hashNumbers(), ...this.records.hashNumbers()];
-    return keys.with([...settings, ...this.sessions.hashNumbers(), ...leases, ...agreed]).digest();
+    const etcd = [...this.keys.leases.aliases.hashNumbers(), ...this.keys.compactedKeys.hashNumbers()];
+    return keys.with([...settings, ...this.sessions.hashNumbers(), ...leases, ...agreed, ...etcd]).digest();
   }
 }

@@ -1,7 +1,7 @@
 /** What a leader proposes of its own accord: the compaction that the settings of the cluster ask for. */
 import type { StateMachine } from "../kv/mod.ts";
 import { ByteWriter } from "../lib/byte_writer.ts";
-import { writeCompact } from "../wire/mod.ts";
+import { writeCompact, levelOf } from "../wire/mod.ts";
 import type { Millis } from "../raft/mod.ts";
 import type { Propose } from "../replica/mod.ts";
 import type { PageHolds } from "./page_holds.ts";
@@ -35,7 +35,7 @@ export class Housekeeping {
     if (revision === null) return;
     this.compacting = true;
     const command = new ByteWriter(16);
-    writeCompact(command, revision);
+    writeCompact(command, revision, { retain: this.machine.level >= levelOf.etcd });
     this.propose({ commands: command.take(), count: 1 }, () => (this.compacting = false));
   }
 }

@@ -7,6 +7,9 @@
  * counts from there, with a clock as fast, believes in a lease that is over; and the next leader has counted already. Only
  * a node that was restarted, or lags far, begins with what the latest checkpoint says: that lengthens a lease by no more
  * than one {@link checkpointIntervalMs}, and by the time in which no node ran.
+ *
+ * Leases of the etcd API follow etcd instead. Clients cannot renew without a leader, so each new leader restarts such a
+ * lease from its last renewal or checkpoint.
  */
 import { ByteWriter } from "../lib/byte_writer.ts";
 import { DeadlineHeap, type Due } from "../lib/deadline_heap.ts";
@@ -24,7 +27,7 @@ const leasesPerProposalMax = 1000;
 /** The time of one lease since its latest renewal. Its `due` is the next checkpoint, or the end if that is earlier. */
 interface Timer extends Due {
   readonly id: number;
-  readonly ttlMs: number;
+  readonly checkpointMs: Millis;
   readonly renewal: number;
   endsAt: Millis;
 }
@@ -58,7 +61,9 @@ export class LeaseKeeper implements LeaseListener, LeaseClock {
   }
 
   onLeadershipChange(leading: boolean): void {
+    const hasWon = leading && !this.leading;
     this.leading = leading;
+    if (hasWon) for (const lease of this.machine.leases()) if (lease.restarts === true) this.onBegun(lease);
   }
 
   /** When {@link run} has something to propose; Infinity while a proposal is under way, whose end is heard of. */
@@ -148,8 +153,9 @@ export class LeaseKeeper implements LeaseListener, LeaseClock {
     }
   }
 
-  private count({ id, ttlMs, renewal }: LeaseTime, endsAt: Millis): void {
-    const timer: Timer = { id, ttlMs, renewal, endsAt, due: 0, place: -1 };
+  private count({ id, ttlMs, renewal, restarts }: LeaseTime, endsAt: Millis): void {
+    const checkpointMs = restarts === true ? checkpointIntervalMsMax : checkpointIntervalMs(ttlMs);
+    const timer: Timer = { id, checkpointMs, renewal, endsAt, due: 0, place: -1 };
     timer.due = dueOf(timer, this.now());
     this.timers.set(id, timer);
     this.heap.add(timer);
@@ -157,8 +163,8 @@ export class LeaseKeeper implements LeaseListener, LeaseClock {
 }
 
 /** When something is to be proposed about a lease, of which the log knew at `knownAt` how much was left. */
-function dueOf({ ttlMs, endsAt }: Timer, knownAt: Millis): Millis {
-  return Math.min(endsAt, knownAt + checkpointIntervalMs(ttlMs));
+function dueOf({ checkpointMs, endsAt }: Timer, knownAt: Millis): Millis {
+  return Math.min(endsAt, knownAt + checkpointMs);
 }
 
 /** How long the leader counts before it writes to the log what is left of a time to live. Milliseconds. */

@@ -12,7 +12,7 @@ import type {
   Propose,
   QueryResult,
 } from "../replica/mod.ts";
-import { payloadHeaderBytes, payloadProblem, resultsEnd, writePayloadHeader } from "../wire/mod.ts";
+import { payloadHeaderBytes, payloadProblem, resultsEnd, writePayloadHeader, compactionIn } from "../wire/mod.ts";
 import { Housekeeping } from "./housekeeping.ts";
 import { LeaseKeeper } from "./lease_keeper.ts";
 import type { NodeLimits } from "./options.ts";
@@ -33,6 +33,8 @@ export class StoreMachine implements Machine {
   readonly revisionListeners = new Set<() => void>();
   /** Called for each page of a listing except the last, with the listing's revision. */
   readonly pageListeners = new Set<(revision: number) => void>();
+  /** Called before an entry compacts the history, with the target revision. */
+  readonly compactionListeners = new Set<(revision: number) => void>();
   private readonly housekeeping: Housekeeping;
   private readonly onPage: (revision: number) => void;
   private announcedRevision = 0;
@@ -67,6 +69,10 @@ export class StoreMachine implements Machine {
   }
 
   apply(entry: Entry, results: ByteWriter | null): boolean {
+    if (this.compactionListeners.size > 0 && entry.kind === "commands" && !this.isApplying) {
+      const revision = compactionIn(entry.payload);
+      if (revision > 0) for (const listener of this.compactionListeners) listener(revision);
+    }
     return this.store.applySlice(entry, results, this.limits.applyKeysMax);
   }
 

@@ -4,7 +4,7 @@
  *
  *     changes            u8 flags, u53 revision, u32 skip, u16 startLength, start, u16 endLength, end
  *     answer             as in answer_codec; body: u53 next revision, u32 next skip, u32 count, changes
- *     change             u8 hasPrevious, u16 keyLength, key, version, [version before]
+ *     change             u8 flags (1: previous, 2: aliases), u16 keyLength, key, version, [previous version], [two aliases]
  *     version            u53 createRevision, u53 modRevision, u53 version, u53 lease, u32 valueLength, value
  */
 import { ByteReader } from "../lib/byte_reader.ts";
@@ -14,6 +14,7 @@ import type { KeyState } from "./answer_codec.ts";
 import type { KeyRange } from "./command_codec.ts";
 import { boundProblem, refuse } from "./limits.ts";
 import type { Refused } from "./limits.ts";
+import { readAlias, writeAlias } from "./lease_alias_codec.ts";
 
 /** Where somebody who reads changes is: all before it was read. */
 export interface ChangesPlace {
@@ -29,6 +30,8 @@ export interface ChangesQuery extends KeyRange {
   readonly only: "put" | "delete" | null;
   /** Whether each change comes with the version that it replaced. */
   readonly previous: boolean;
+  /** Adds lease aliases and allows a start at the compacted revision. Known from the feature level `etcd` on. */
+  readonly extended?: boolean;
 }
 
 /** One key that was put or deleted. */
@@ -38,6 +41,8 @@ export interface Change {
   readonly state: KeyState;
   /** What it was before; null where it did not exist, where that is compacted, or where nobody asked. */
   readonly previous: KeyState | null;
+  /** The lease aliases of `state` and `previous`, if the query is extended and either version has one. */
+  readonly aliases?: readonly [bigint, bigint];
 }
 
 export interface ChangesAnswer {
@@ -57,6 +62,8 @@ export const changesScanMax = 10_000;
 const flagPrevious = 1;
 const flagPuts = 2;
 const flagDeletes = 4;
+const flagExtended = 0x40;
+const flagAliases = 2;
 const statusOk = 0;
 const statusCompacted = 2;
 
@@ -64,7 +71,11 @@ const statusCompacted = 2;
 export function writeChangesBody(writer: ByteWriter, query: Omit<ChangesQuery, "kind">): void {
   const { from, only, previous, start, end } = query;
   refuse(changesProblem(query));
-  writer.u8((previous ? flagPrevious : 0) | (only === "put" ? flagPuts : only === "delete" ? flagDeletes : 0));
+  writer.u8(
+    (query.extended === true ? flagExtended : 0) |
+      (previous ? flagPrevious : 0) |
+      (only === "put" ? flagPuts : only === "delete" ? flagDeletes : 0),
+  );
   writer.u53(from.revision);
   writer.u32(from.skip);
   writer.u16(start.length);
@@ -76,13 +87,22 @@ export function writeChangesBody(writer: ByteWriter, query: Omit<ChangesQuery, "
 /** Reads the body of the query; bounds are views. Throws {@link CorruptError}. */
 export function decodeChangesBody(reader: ByteReader): ChangesQuery {
   const flags = reader.u8();
-  if (flags >> 1 > 2) throw new CorruptError(`flags ${flags}, which changes do not know`);
+  if ((flags & ~flagExtended) >> 1 > 2) throw new CorruptError(`flags ${flags}, which changes do not know`);
   const from = { revision: reader.u53(), skip: reader.u32() };
   const start = reader.bytes(reader.u16());
   const end = reader.bytes(reader.u16());
   if (reader.remaining > 0) throw new CorruptError("bytes behind the end");
   const previous = (flags & flagPrevious) !== 0;
-  return { kind: "changes", from, only: onlyOf(flags), previous, start, end: end.length === 0 ? null : end };
+  const extended = (flags & flagExtended) !== 0 && { extended: true };
+  return {
+    kind: "changes",
+    from,
+    ...extended,
+    only: onlyOf(flags),
+    previous,
+    start,
+    end: end.length === 0 ? null : end,
+  };
 }
 
 function onlyOf(flags: number): ChangesQuery["only"] {
@@ -106,12 +126,13 @@ export function writeChangesAnswer(writer: ByteWriter, answer: ChangesAnswer): v
   writer.u53(answer.next.revision);
   writer.u32(answer.next.skip);
   writer.u32(answer.changes.length);
-  for (const { key, state, previous } of answer.changes) {
-    writer.u8(previous === null ? 0 : 1);
+  for (const { key, state, previous, aliases } of answer.changes) {
+    writer.u8((previous === null ? 0 : flagPrevious) | (aliases === undefined ? 0 : flagAliases));
     writer.u16(key.length);
     writer.bytes(key);
     writeVersion(writer, state);
     if (previous !== null) writeVersion(writer, previous);
+    if (aliases !== undefined) for (const alias of aliases) writeAlias(writer, alias);
   }
   writer.patchU32(start, writer.length - start - 4);
 }
@@ -143,11 +164,12 @@ export function readChangesAnswer(answer: Uint8Array): ChangesAnswer {
   const { revision, next, count } = summaryOf(body);
   const changes: Change[] = [];
   for (let i = 0; i < count; i++) {
-    const hasPrevious = body.u8();
-    if (hasPrevious > 1) throw new CorruptError("a flag that is neither 0 nor 1");
+    const flags = body.u8();
+    if (flags > (flagPrevious | flagAliases)) throw new CorruptError(`unknown flags ${flags} in a change`);
     const key = body.bytes(body.u16());
     const state = readVersion(body);
-    changes.push({ key, state, previous: hasPrevious === 1 ? readVersion(body) : null });
+    const change = { key, state, previous: (flags & flagPrevious) === 0 ? null : readVersion(body) };
+    changes.push((flags & flagAliases) === 0 ? change : { ...change, aliases: [readAlias(body), readAlias(body)] });
   }
   if (body.remaining > 0) throw new CorruptError("bytes behind the end");
   return { revision, next, changes };

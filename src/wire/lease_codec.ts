@@ -8,6 +8,7 @@
  *     3 revoke             u53 id
  *     4 expire             u53 id, u53 renewal       by the leader alone
  *     5 checkpoint         u53 id, u53 renewal, u53 remainingMs, again and again to the end       by the leader alone
+ *     6 etcd grant         u53 id, u53 ttlMs, alias       feature level `etcd`
  *     body of the result   of a grant, a renewal, and a put with a time to live: u53 id, u53 ttlMs
  *                          where a lease is missing: u53 id
  */
@@ -18,6 +19,7 @@ import { CorruptError, ProaError } from "../lib/errors.ts";
 import { writeBodyCommand } from "./command_codec.ts";
 import { type Refused, refuse, refused } from "./limits.ts";
 import type { CommandResult } from "./result_codec.ts";
+import { readAlias, writeAlias } from "./lease_alias_codec.ts";
 
 /** What a leader decided about a lease, and from which of its renewals it counted: after another one it is void. */
 export interface LeaseMoment {
@@ -31,9 +33,15 @@ export interface LeaseCheckpoint extends LeaseMoment {
   readonly remainingMs: number;
 }
 
+/** Marks a lease of the etcd API, whose time restarts under each new leader. */
+export interface EtcdGrant {
+  /** The 64-bit ID, or 0 if the stored ID is also the etcd ID. */
+  readonly alias: bigint;
+}
+
 export type LeaseCommand =
   /** Id 0: one that was never chosen before. */
-  | { readonly kind: "grant"; readonly id: number; readonly ttlMs: number }
+  | { readonly kind: "grant"; readonly id: number; readonly ttlMs: number; readonly etcd?: EtcdGrant }
   /** Its time begins anew. */
   | { readonly kind: "renew"; readonly id: number }
   /** Ends it, and deletes its keys in one revision. */
@@ -56,17 +64,18 @@ export const leaseTtlMsMax = 10 * 365 * 24 * 3600 * 1000;
 /** How many leases there may be: with what each node counts, about 500 MB. Every node must agree, for it decides which grants take effect. */
 export const leasesMax = 1_000_000;
 
-const operations = { grant: 1, renew: 2, revoke: 3, expire: 4, checkpoint: 5 } as const;
+const operations = { grant: 1, renew: 2, revoke: 3, expire: 4, checkpoint: 5, etcdGrant: 6 } as const;
 
 /** Throws a {@link ProaError} when the id or the time is out of bounds. */
 export function writeLease(writer: ByteWriter, command: LeaseCommand): void {
   refuse(leaseCommandProblem(command));
   const body = new ByteWriter(32);
-  body.u8(operations[command.kind]);
+  body.u8(command.kind === "grant" && command.etcd !== undefined ? operations.etcdGrant : operations[command.kind]);
   switch (command.kind) {
     case "grant":
       body.u53(command.id);
       body.u53(command.ttlMs);
+      if (command.etcd !== undefined) writeAlias(body, command.etcd.alias);
       break;
     case "renew":
     case "revoke":
@@ -105,6 +114,8 @@ function readCommand(reader: ByteReader): LeaseCommand {
   switch (operation) {
     case operations.grant:
       return { kind: "grant", id: reader.u53(), ttlMs: reader.u53() };
+    case operations.etcdGrant:
+      return { kind: "grant", id: reader.u53(), ttlMs: reader.u53(), etcd: { alias: readAlias(reader) } };
     case operations.renew:
       return { kind: "renew", id: reader.u53() };
     case operations.revoke:

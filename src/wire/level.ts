@@ -20,6 +20,8 @@ export const levelOf = {
   ranges: 3,
   /** Cluster records. */
   records: 4,
+  /** Leases with etcd's semantics, compactions that retain their last revision, and long transactions. */
+  etcd: 4,
 } as const;
 
 /** The level of this build. */

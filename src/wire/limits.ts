@@ -14,9 +14,19 @@ export interface CommandLimits {
   readonly level?: number;
   /** Whether transactions may compare ranges, which members of older builds cannot read: see `levelOf` in level.ts. */
   readonly comparesRanges?: boolean;
+  /** Whether commands of the feature level `etcd` are accepted. */
+  readonly etcdCommands?: boolean;
+  /** Overrides the default limit on the comparisons of a transaction and on the operations of each branch. */
+  readonly txnOperationsMax?: number;
 }
 
 export const defaultCommandLimits: CommandLimits = { valueBytesMax: 1024 * 1024 };
+
+/**
+ * The upper bounds for commands from the etcd API, which checks requests against its own settings first. A log entry
+ * must fit into one frame between nodes, which has at most 8 MiB.
+ */
+export const commandCeilings = { valueBytesMax: 7.5 * 1024 * 1024, txnOperationsMax: 0xffff } as const;
 
 /** Why a batch is refused before it can do anything; the code is that of the error which says so. */
 export interface Refused {

@@ -6,6 +6,7 @@ export * from "./frame.ts";
 export * from "./frame_reader.ts";
 export * from "./command_codec.ts";
 export * from "./key_text.ts";
+export * from "./lease_alias_codec.ts";
 export * from "./lease_codec.ts";
 export * from "./lease_query_codec.ts";
 export * from "./level.ts";

@@ -4,7 +4,7 @@ import { ByteReader } from "../lib/byte_reader.ts";
 import type { ByteWriter } from "../lib/byte_writer.ts";
 import { CorruptError } from "../lib/errors.ts";
 import { decodeAs, decodeWithin } from "./as_codec.ts";
-import { CommandCursor } from "./command_codec.ts";
+import { CommandCursor, areOfSingleKeys } from "./command_codec.ts";
 import type { BatchCheck, CommandLimits, Refused } from "./limits.ts";
 import { boundProblem, keyProblem, refused, valueProblem } from "./limits.ts";
 import { decodeLease, leaseProblem, ttlProblem } from "./lease_codec.ts";
@@ -14,7 +14,7 @@ import { decodeQuery, queryProblem } from "./query_codec.ts";
 import { decodeRules } from "./rules_codec.ts";
 import { decodeCompact, decodeSettings, settingsProblem } from "./settings_codec.ts";
 import { decodeSpaceChange } from "./space_codec.ts";
-import { comparesRanges, decodeTxn, txnProblem } from "./txn_codec.ts";
+import { comparesRanges, decodeTxn, txnProblem, longComparisonCount } from "./txn_codec.ts";
 import { decodeRecordChanges } from "./records_codec.ts";
 
 /** The first byte of the payload of a `commands` entry. */
@@ -62,6 +62,8 @@ export function validateCommands(commands: Uint8Array, limits: CommandLimits): B
   return { ok: true, count };
 }
 
+const etcdLevelMissing = refused("UPGRADE_NEEDED", "Cannot write: the cluster has not agreed on feature level 4");
+
 function commandProblem(cursor: CommandCursor, limits: CommandLimits): Refused | null {
   switch (cursor.kind) {
     case "put":
@@ -82,8 +84,11 @@ function commandProblem(cursor: CommandCursor, limits: CommandLimits): Refused |
       return onceBatchProblem(decodeOnce(cursor.body()).commands, limits);
     case "query":
       return queryProblem(decodeQuery(cursor.body()));
-    case "lease":
-      return leaseProblem(decodeLease(cursor.body()));
+    case "lease": {
+      const command = decodeLease(cursor.body());
+      const needsLevel = command.kind === "grant" && command.etcd !== undefined && limits.etcdCommands !== true;
+      return needsLevel ? etcdLevelMissing : leaseProblem(command);
+    }
     case "compact":
       return refused("INVALID_REQUEST", "Cannot compact: the leader does it, by the settings of the history");
     case "rules":
@@ -109,7 +114,10 @@ function txnBodyProblem(body: Uint8Array, limits: CommandLimits): Refused | null
   const txn = decodeTxn(body);
   if (limits.comparesRanges !== true && comparesRanges(txn))
     return refused("UPGRADE_NEEDED", "Cannot compare ranges: the cluster has not agreed on that yet");
-  return txnProblem(txn, (operation) => commandProblem(operation, limits));
+  const problem = txnProblem(txn, (operation) => commandProblem(operation, limits), limits.txnOperationsMax);
+  return (
+    problem ?? (txn.compare.length >= longComparisonCount && limits.etcdCommands !== true ? etcdLevelMissing : null)
+  );
 }
 
 /** What is wrong with the commands of a request with an id. */
@@ -131,6 +139,16 @@ export function payloadCursor(payload: Uint8Array): CommandCursor {
   const check = new CommandCursor(commands);
   while (check.next()) checkBody(check);
   return new CommandCursor(commands);
+}
+
+/** The highest revision that a valid payload compacts to, or 0 if the payload holds no compaction. */
+export function compactionIn(payload: Uint8Array): number {
+  const commands = payload.subarray(payloadHeaderBytes(payloadStamp(payload)));
+  if (areOfSingleKeys(commands)) return 0;
+  let revision = 0;
+  for (const cursor = new CommandCursor(commands); cursor.next();)
+    if (cursor.kind === "compact") revision = Math.max(revision, decodeCompact(cursor.body()));
+  return revision;
 }
 
 /** Why a payload cannot be applied by this program, in words: a newer one has made it (rule X4). Null if it can. */

@@ -10,6 +10,7 @@
  *     lease, leases     as lease_query_codec says
  *     changes           as changes_codec says
  *     count             as count_codec says
+ *     aliases           as lease_alias_codec says
  */
 import { assert } from "../lib/assert.ts";
 import { ByteReader } from "../lib/byte_reader.ts";
@@ -24,9 +25,18 @@ import { decodeLeaseBody, decodeLeasesBody, writeLeaseBody, writeLeasesBody } fr
 import type { LeaseQuery, LeasesQuery } from "./lease_query_codec.ts";
 import type { Refused } from "./limits.ts";
 import { boundProblem, keyProblem, refuse } from "./limits.ts";
+import { type AliasesQuery, decodeAliasesBody } from "./lease_alias_codec.ts";
 
 export type Query =
-  GetQuery | RangeQuery | HistoryQuery | SettingsQuery | LeaseQuery | LeasesQuery | ChangesQuery | CountQuery;
+  | GetQuery
+  | RangeQuery
+  | HistoryQuery
+  | SettingsQuery
+  | LeaseQuery
+  | LeasesQuery
+  | ChangesQuery
+  | CountQuery
+  | AliasesQuery;
 
 export interface GetQuery {
   readonly kind: "get";
@@ -69,6 +79,7 @@ const kindLease = 6;
 const kindLeases = 7;
 const kindChanges = 16;
 const kindCount = 17;
+const kindAliases = 24;
 const flagKeysOnly = 1;
 const flagRevision = 2;
 /** Before the body. */
@@ -171,6 +182,12 @@ export function writeCount(writer: ByteWriter, query: Omit<CountQuery, "kind">):
   writeCountBody(writer, query);
 }
 
+export function writeAliasesQuery(writer: ByteWriter, ids: readonly number[]): void {
+  writer.u8(kindAliases);
+  writer.u32(8 * ids.length);
+  for (const id of ids) writer.u53(id);
+}
+
 /** Reads exactly one query; its bytes are views. Throws {@link CorruptError}. Limits are not checked. */
 export function decodeQuery(query: Uint8Array): Query {
   if (queryEnd(query, 0) !== query.length) throw new CorruptError("bytes behind the end");
@@ -199,6 +216,8 @@ export function decodeQuery(query: Uint8Array): Query {
       return decodeLeasesBody(reader);
     case kindChanges:
       return decodeChangesBody(reader);
+    case kindAliases:
+      return decodeAliasesBody(reader);
     case kindCount:
       return decodeCountBody(reader);
     default:
@@ -246,6 +265,7 @@ export function queryProblem(query: Query): Refused | null {
       return boundProblem("list the keys of a lease", "start", query.start.length);
     case "settings":
     case "leases":
+    case "aliases":
       return null;
     case "changes":
       return changesProblem(query);

@@ -3,7 +3,7 @@
  * stands in the log, so that no two nodes ever go by different ones.
  *
  *     body of "set"       settings: u8 number, u53 value
- *     body of "compact"   u53 revision
+ *     body of "compact"   u53 revision, [u8 1: retain the changes of that revision; feature level `etcd`]
  */
 import { ByteReader } from "../lib/byte_reader.ts";
 import { ByteWriter } from "../lib/byte_writer.ts";
@@ -94,9 +94,10 @@ export function settingsProblem(settings: Partial<Settings>): Refused | null {
 }
 
 /** Appends the command that forgets what only revisions below `revision` show. */
-export function writeCompact(writer: ByteWriter, revision: number): void {
+export function writeCompact(writer: ByteWriter, revision: number, { retain = false } = {}): void {
   const body = new ByteWriter(8);
   body.u53(revision);
+  if (retain) body.u8(1);
   writeBodyCommand(writer, "compact", body.peek());
 }
 
@@ -104,6 +105,12 @@ export function writeCompact(writer: ByteWriter, revision: number): void {
 export function decodeCompact(body: Uint8Array): number {
   const reader = new ByteReader(body);
   const revision = reader.u53();
+  if (retainsChanges(body)) reader.skip(1);
   if (reader.remaining > 0) throw new CorruptError("bytes behind the end");
   return revision;
+}
+
+/** Whether a "compact" leaves the changes of its own revision available to watches. */
+export function retainsChanges(body: Uint8Array): boolean {
+  return body[8] === 1;
 }

@@ -60,16 +60,24 @@ export interface TxnResult {
   readonly operations: readonly TxnOperationResult[];
 }
 
+/** From this count on, a u16 with the number of comparisons follows the u8. Requires the feature level `etcd`. */
+export const longComparisonCount = 255;
+
 /** In the byte of the target. */
 const flagRange = 0x80;
 
 const resultKinds = { put: 1, delete: 2, query: 3, omitted: 4 } as const;
 
 /** Appends a transaction. Its branches are written by the writers of their commands, and by {@link writeTxnQuery}. */
-export function writeTxn(writer: ByteWriter, { compare, then, else: otherwise }: Txn): void {
-  refuse(countProblem("comparisons", compare.length));
+export function writeTxn(
+  writer: ByteWriter,
+  { compare, then, else: otherwise }: Txn,
+  countMax = txnOperationsMax,
+): void {
+  refuse(countProblem("comparisons", compare.length, countMax));
   const body = new ByteWriter();
-  body.u8(compare.length);
+  body.u8(Math.min(compare.length, longComparisonCount));
+  if (compare.length >= longComparisonCount) body.u16(compare.length);
   for (const comparison of compare) writeComparison(body, comparison);
   body.u32(then.length);
   body.bytes(then);
@@ -101,7 +109,10 @@ function writeComparison(writer: ByteWriter, comparison: Comparison): void {
 /** Throws {@link CorruptError} for anything that {@link writeTxn} could not have written. Limits are not checked. */
 export function decodeTxn(body: Uint8Array): Txn {
   const reader = new ByteReader(body);
-  const compare = Array.from({ length: reader.u8() }, () => readComparison(reader));
+  const count = reader.u8();
+  const compare = Array.from({ length: count === longComparisonCount ? reader.u16() : count }, () =>
+    readComparison(reader),
+  );
   const then = reader.bytes(reader.u32());
   const otherwise = reader.bytes(reader.remaining);
   for (const branch of [then, otherwise]) {
@@ -150,17 +161,27 @@ export function comparesRanges({ compare }: Pick<Txn, "compare">): boolean {
 }
 
 /** What is wrong with a transaction as a whole; `operationProblem` judges one operation. Null: nothing. */
-export function txnProblem(txn: Txn, operationProblem: (operation: CommandCursor) => Refused | null): Refused | null {
+export function txnProblem(
+  txn: Txn,
+  operationProblem: (operation: CommandCursor) => Refused | null,
+  countMax = txnOperationsMax,
+): Refused | null {
   const { compare } = txn;
   const problem =
-    countProblem("comparisons", compare.length) ?? compare.map(comparisonProblem).find((found) => found !== null);
-  return problem ?? branchProblem(txn.then, operationProblem) ?? branchProblem(txn.else, operationProblem);
+    countProblem("comparisons", compare.length, countMax) ??
+    compare.map(comparisonProblem).find((found) => found !== null);
+  return (
+    problem ??
+    branchProblem(txn.then, operationProblem, countMax) ??
+    branchProblem(txn.else, operationProblem, countMax)
+  );
 }
 
 /** No key is written twice in one branch: all of it is one revision, which has one version of a key. */
 function branchProblem(
   branch: Uint8Array,
   operationProblem: (operation: CommandCursor) => Refused | null,
+  countMax: number,
 ): Refused | null {
   const puts = new Set<string>();
   const deleted: { readonly start: string; readonly end: string | null }[] = [];
@@ -179,12 +200,12 @@ function branchProblem(
   }
   const clash = [...puts].some((key) => deleted.some(({ start, end }) => key >= start && (end === null || key < end)));
   if (clash) return refused("INVALID_REQUEST", "Cannot run the transaction: it puts a key and deletes it, too");
-  return countProblem("operations in a branch", count);
+  return countProblem("operations in a branch", count, countMax);
 }
 
-function countProblem(what: string, count: number): Refused | null {
-  if (count <= txnOperationsMax) return null;
-  return refused("TOO_LARGE", `Cannot run the transaction: it has ${count} ${what}, the limit is ${txnOperationsMax}`);
+function countProblem(what: string, count: number, countMax: number): Refused | null {
+  if (count <= countMax) return null;
+  return refused("TOO_LARGE", `Cannot run the transaction: it has ${count} ${what}, the limit is ${countMax}`);
 }
 
 /** Appends one result of an operation; the answer to a query follows where `kind` is "query". */

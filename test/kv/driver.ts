@@ -49,7 +49,7 @@ export type TestCommand =
   | TestPut
   | { readonly kind: "delete"; readonly key: Bytes; readonly ifRevision?: number }
   | { readonly kind: "deleteRange"; readonly start: Bytes; readonly end: Bytes | null }
-  | { readonly kind: "compact"; readonly revision: number }
+  | { readonly kind: "compact"; readonly revision: number; readonly retain?: boolean }
   | { readonly kind: "set"; readonly settings: Partial<Settings> }
   | { readonly kind: "lease"; readonly command: LeaseCommand }
   | TestTxn
@@ -129,7 +129,7 @@ export function writeCommand(writer: ByteWriter, command: TestCommand): void {
       return;
     }
     case "compact":
-      writeCompact(writer, command.revision);
+      writeCompact(writer, command.revision, command);
       return;
     case "set":
       writeSet(writer, command.settings);

@@ -3,7 +3,7 @@ import { assert } from "../../lib/assert.ts";
 import { ByteWriter } from "../../lib/byte_writer.ts";
 import { crc32 } from "../../lib/checksum.ts";
 import type { Index } from "../../raft/mod.ts";
-import { settingNames, writeSettings } from "../../wire/mod.ts";
+import { settingNames, writeSettings, keyBytes } from "../../wire/mod.ts";
 import {
   answersSection,
   changesSection,
@@ -23,6 +23,9 @@ import {
   writeImageHeader,
   writeLeaseState,
   writeVersion,
+  aliasesSection,
+  compactedKeysSection,
+  writeLeaseAlias,
 } from "./image_codec.ts";
 import type { ImageSource } from "../state_machine.ts";
 import type { StoreState } from "../store_state.ts";
@@ -54,7 +57,19 @@ export class StoreImage implements ImageSource {
 
   constructor(state: StoreState, appliedIndex: Index) {
     const format = formatOf(state.level);
-    this.sections = [settingsOf, keysOf, changesOf, answersOf, leasesOf, agreedOf, rulesOf, spacesOf, recordsOf]
+    this.sections = [
+      settingsOf,
+      keysOf,
+      changesOf,
+      answersOf,
+      leasesOf,
+      agreedOf,
+      rulesOf,
+      spacesOf,
+      recordsOf,
+      aliasesOf,
+      compactedKeysOf,
+    ]
       .slice(0, sectionCountOf(format))
       .map((sectionOf) => sectionOf(state));
     this.stateHash = state.hash();
@@ -178,6 +193,14 @@ function spacesOf({ spaces }: StoreState): Section {
 
 function recordsOf({ records }: StoreState): Section {
   return listed(recordsSection, [records.encode()], writeLong);
+}
+
+function aliasesOf({ keys }: StoreState): Section {
+  return listed(aliasesSection, keys.leases.aliases.items(), writeLeaseAlias);
+}
+
+function compactedKeysOf({ keys }: StoreState): Section {
+  return listed(compactedKeysSection, keys.compactedKeys.keys, (writer, key) => writeLong(writer, keyBytes(key)));
 }
 
 function writeLong(writer: ByteWriter, bytes: Uint8Array): void {

@@ -13,20 +13,31 @@
  *                  u8 flags (1: a delete, 2: it replaced nothing), u53 revision, stamp of the replaced version, key, its value
  *     4 answers    to requests with an id, in the order in which they were saved:
  *                  u8 sessionLength, u32 answerLength, u53 born, u53 seq, u53 forgotten, session, answer
- *     5 leases     in the order of their grants: u53 id, u53 ttlMs, u53 remainingMs, u53 renewal, u53 granted, u8 bound (0 or 1);
+ *     5 leases     in the order of their grants: u53 id, u53 ttlMs, u53 remainingMs, u53 renewal, u53 granted, u8 kind (1: bound, 2: etcd);
  *                  their keys are those of section 2 that name them
  *     6 level      one u53: what the cluster has agreed on. Only from format 16 on, and so are the sections after it
  *     7 rules      users and roles: u32 length, what src/auth/rules.ts makes of them
  *     8 spaces     their directory: u32 length, what src/kv/spaces.ts makes of it. Only from format 17 on
  *     9 records    u32 length, the encoding of src/kv/records.ts. Only from format 18 on
+ *    10 aliases    of leases: u53 id, i64 alias, u8 used, u53 end revision
+ *    11 compacted  the keys that the compacted revision changed: u32 length, key
  *     stamp        u16 keyLength, u32 valueLength, u53 createRevision, u53 modRevision, u53 version, u53 lease
  *     end          u8 255, u53 number of items in all sections, u64 state hash, u32 CRC-32 of everything before it
  */
 import type { ByteReader } from "../../lib/byte_reader.ts";
 import type { ByteWriter } from "../../lib/byte_writer.ts";
 import { CorruptError } from "../../lib/errors.ts";
-import { keyBytesMax, type KeyState, levelKnown, levelOf, type StoredState } from "../../wire/mod.ts";
+import {
+  keyBytesMax,
+  type KeyState,
+  levelKnown,
+  levelOf,
+  type StoredState,
+  readAlias,
+  writeAlias,
+} from "../../wire/mod.ts";
 import type { KeyPlace } from "../memory/mod.ts";
+import type { LeaseAlias } from "../lease_aliases.ts";
 import type { LeaseState } from "../leases.ts";
 import type { SessionItem } from "../sessions.ts";
 
@@ -77,6 +88,8 @@ export const levelSection = 6;
 export const rulesSection = 7;
 export const spacesSection = 8;
 export const recordsSection = 9;
+export const aliasesSection = 10;
+export const compactedKeysSection = 11;
 /** In the order in which they come; each format has the first of them. */
 export const sections = [
   settingsSection,
@@ -88,6 +101,8 @@ export const sections = [
   rulesSection,
   spacesSection,
   recordsSection,
+  aliasesSection,
+  compactedKeysSection,
 ] as const;
 export const endSection = 255;
 
@@ -98,6 +113,7 @@ export const stampBytes = 2 + 4 + 4 * 8;
 export const changeHeadBytes = 1 + 8;
 export const answerHeadBytes = 1 + 4 + 3 * 8;
 export const leaseBytes = 5 * 8 + 1;
+export const leaseAliasBytes = 3 * 8 + 1;
 export const levelBytes = 8;
 /** Of the rules, and of the directory. */
 export const lengthHeadBytes = 4;
@@ -114,7 +130,7 @@ const formats = [
   { level: 0, format: 2, sectionCount: 5 },
   { level: levelOf.users, format: 16, sectionCount: 7 },
   { level: levelOf.spaces, format: 17, sectionCount: 8 },
-  { level: levelOf.records, format: 18, sectionCount: 9 },
+  { level: levelOf.records, format: 18, sectionCount: 11 },
 ] as const;
 
 /** The oldest format that can hold all that the cluster has agreed on. */
@@ -244,16 +260,27 @@ export function writeLeaseState(writer: ByteWriter, lease: LeaseState): void {
   writer.u53(lease.remainingMs);
   writer.u53(lease.renewal);
   writer.u53(lease.granted);
-  writer.u8(lease.bound ? 1 : 0);
+  writer.u8(lease.bound ? 1 : lease.restarts === true ? 2 : 0);
 }
 
 /** Throws {@link CorruptError}. */
 export function readLeaseState(reader: ByteReader): LeaseState {
   const numbers = { id: reader.u53(), ttlMs: reader.u53(), remainingMs: reader.u53() };
   const counts = { renewal: reader.u53(), granted: reader.u53() };
-  const bound = reader.u8();
-  if (bound > 1) throw new CorruptError("a flag that is neither 0 nor 1");
-  return { ...numbers, ...counts, bound: bound === 1 };
+  const kind = reader.u8();
+  if (kind > 2) throw new CorruptError(`unknown kind of lease ${kind}`);
+  return { ...numbers, ...counts, bound: kind === 1, restarts: kind === 2 };
+}
+
+export function writeLeaseAlias(writer: ByteWriter, { id, alias, isUsed, endRevision }: LeaseAlias): void {
+  writer.u53(id);
+  writeAlias(writer, alias);
+  writer.u8(isUsed ? 1 : 0);
+  writer.u53(endRevision);
+}
+
+export function readLeaseAlias(reader: ByteReader): LeaseAlias {
+  return { id: reader.u53(), alias: readAlias(reader), isUsed: reader.u8() === 1, endRevision: reader.u53() };
 }
 
 export function writeImageEnd(writer: ByteWriter, { itemCount, stateHash }: ImageEnd): void {

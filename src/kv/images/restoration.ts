@@ -39,6 +39,10 @@ import {
   settingBytes,
   settingsSection,
   stampBytes,
+  aliasesSection,
+  compactedKeysSection,
+  leaseAliasBytes,
+  readLeaseAlias,
 } from "./image_codec.ts";
 import type { KeyNumber } from "../memory/mod.ts";
 import { RestoredHistory } from "./restored_history.ts";
@@ -153,6 +157,10 @@ export class Restoration {
         return this.takeItems(reader, this.spaces(), count, null);
       case recordsSection:
         return this.takeItems(reader, this.records(), count, null);
+      case aliasesSection:
+        return this.takeItems(reader, this.aliases(), count, null);
+      case compactedKeysSection:
+        return this.takeItems(reader, this.compactedKeys(), count, null);
     }
   }
 
@@ -299,6 +307,19 @@ export class Restoration {
     return withLength((reader, length) => {
       this.state.records = Records.decode(new ByteReader(reader.bytes(length)));
     });
+  }
+
+  private aliases(): Items {
+    return {
+      headBytes: 0,
+      takeHead: () => leaseAliasBytes,
+      takeRest: (reader) => this.state.keys.leases.aliases.set(readLeaseAlias(reader)),
+      end: () => undefined,
+    };
+  }
+
+  private compactedKeys(): Items {
+    return withLength((reader, length) => this.state.keys.compactedKeys.add(reader.bytes(length)));
   }
 
   private takeEnd(reader: ByteReader): null {

@@ -52,7 +52,7 @@ export class Drafts {
     const known = this.leases.at(-1 - random.integer(0, 2));
     if (known === undefined || happens(random, 0.3)) {
       const id = happens(random, 0.8) ? 0 : random.integer(1000, 1003);
-      return { kind: "grant", id, ttlMs: this.ttlMs() };
+      return { kind: "grant", id, ttlMs: this.ttlMs(), ...(id >= 1002 && { etcd: { alias: -BigInt(id) } }) };
     }
     return { kind: happens(random, 0.8) ? "renew" : "revoke", id: known };
   }

@@ -8,11 +8,13 @@ import {
   readGranted,
   writeBodyCommand,
   writeLease,
+  type EtcdGrant,
+  writeAlias,
 } from "../../wire/mod.ts";
 
 export type LeaseRequest =
   /** Id 0: the store chooses. */
-  | { readonly kind: "grant"; readonly id: number; readonly ttlMs: number }
+  | { readonly kind: "grant"; readonly id: number; readonly ttlMs: number; readonly etcd?: EtcdGrant }
   | { readonly kind: "renew"; readonly id: number }
   | { readonly kind: "revoke"; readonly id: number };
 
@@ -32,9 +34,10 @@ export function writeLeaseRequest(writer: ByteWriter, { request }: LeaseRequestC
     return;
   }
   const body = new ByteWriter(32);
-  body.u8(1);
+  body.u8(request.etcd === undefined ? 1 : 6);
   body.u53(request.id);
   body.u53(request.ttlMs);
+  if (request.etcd !== undefined) writeAlias(body, request.etcd.alias);
   writeBodyCommand(writer, "lease", body.peek());
 }
 
