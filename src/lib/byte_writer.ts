@@ -100,6 +100,12 @@ export class ByteWriter {
     this.end = 0;
   }
 
+  /** Discards everything after the first `length` bytes. */
+  truncate(length: number): void {
+    assert(length <= this.end, "truncation beyond the end");
+    this.end = length;
+  }
+
   private reserve(bytes: number): void {
     if (this.end + bytes > this.buffer.length) this.grow(this.end + bytes);
   }

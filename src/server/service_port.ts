@@ -1,41 +1,43 @@
 /** The service port of a node: HTTP and WebSocket, from its listening socket to its last answer. */
+import type { AuditLog } from "../auth/audit_log.ts";
 import { plainHttp } from "../client/security.ts";
-import { ServerResponse } from "../net/http/response.ts";
-import type { ServerRequest, Upgrade } from "../net/http/types.ts";
 import { ProaError } from "../lib/errors.ts";
 import type { Logger } from "../lib/logger.ts";
+import { ServerResponse } from "../net/http/response.ts";
+import type { ServerRequest, Upgrade } from "../net/http/types.ts";
 import type { Clock, NodeService } from "../node/mod.ts";
-import type { Machine } from "../runtime/machine.ts";
-import type { Runtime } from "../runtime/runtime.ts";
-import type { AuditLog } from "../auth/audit_log.ts";
-import { Access } from "../service/access/access.ts";
-import { auditLeaders, auditRefusal } from "../service/access/audit.ts";
-import { Admission } from "../service/access/origin_check.ts";
 import { type DemoOrders, demoRoute } from "../protocols/rest/cluster/demo_routes.ts";
 import { type FaultOrders, faultRoute } from "../protocols/rest/cluster/fault_routes.ts";
+import { type Page, wantsPage } from "../protocols/rest/page.ts";
+import { type Route, timeoutOf } from "../protocols/rest/request/exchange.ts";
+import { errorResponse } from "../protocols/rest/request/responses.ts";
+import { parseTarget } from "../protocols/rest/request/target.ts";
+import { answer, routeOf, routes } from "../protocols/rest/routes.ts";
+import { answerInSpace, pathInSpaces, spaceTargetOf } from "../protocols/rest/spaces/in_space.ts";
+import { newRpcCounters, type RpcCounters, RpcService } from "../protocols/rpc/rpc.ts";
+import type { Machine } from "../runtime/machine.ts";
+import type { Runtime } from "../runtime/runtime.ts";
+import { Access, ownCaller } from "../service/access/access.ts";
+import { auditLeaders } from "../service/access/audit.ts";
+import { Admission } from "../service/access/origin_check.ts";
+import { checkClient, type ServiceTls, tlsHeader } from "../service/access/tls.ts";
+import { deny } from "../service/call.ts";
+import { EventStreams } from "../service/cluster/event_streams.ts";
+import { agreeOnLevel } from "../service/cluster/level.ts";
 import { NodeSurveys } from "../service/cluster/node_survey.ts";
 import { SnapshotStreams } from "../service/cluster/snapshot_streams.ts";
-import { EventStreams } from "../protocols/rest/events/event_streams.ts";
-import { Gateway } from "../service/routing/gateway.ts";
-import type { PeerLinks } from "../service/routing/peer_links.ts";
+import { newConnectionLimit } from "../service/connection_limit.ts";
+import type { ServiceContext } from "../service/context.ts";
+import { groupZero } from "../service/group.ts";
 import type { ServiceLimits } from "../service/limits.ts";
 import { RequestCounts } from "../service/metrics/request_counts.ts";
-import { type Page, wantsPage } from "../protocols/rest/page.ts";
-import { BodyReceiver } from "../protocols/rest/request/body.ts";
-import { timeoutOf } from "../protocols/rest/request/exchange.ts";
-import type { ServiceContext } from "../protocols/rest/request/exchange.ts";
-import { errorResponse } from "../protocols/rest/request/responses.ts";
-import type { StartFacts } from "../protocols/rest/request/start_facts.ts";
-import { parseTarget } from "../protocols/rest/request/target.ts";
-import { newConnectionLimit } from "../service/connection_limit.ts";
-import { answer, routeOf, routes } from "../protocols/rest/routes.ts";
-import { groupZero } from "../service/group.ts";
-import { agreeOnRanges } from "../service/keys/range_comparisons.ts";
-import { newRpcCounters, RpcService } from "../protocols/rpc/rpc.ts";
-import type { RpcCounters } from "../protocols/rpc/rpc.ts";
-import { answerInSpace, pathInSpaces, spaceTargetOf } from "../protocols/rest/spaces/in_space.ts";
+import { Pipeline } from "../service/pipeline.ts";
+import { BodyReceiver } from "../service/request_bodies.ts";
+import { forwardTargetOf } from "../service/routing/peer_http.ts";
+import type { PeerLinks } from "../service/routing/peer_links.ts";
+import { Router } from "../service/routing/router.ts";
 import { type NamedSpace, ServedSpaces } from "../service/spaces/served_spaces.ts";
-import { checkClient, type ServiceTls, tlsHeader } from "../service/access/tls.ts";
+import type { StartFacts } from "../service/start_facts.ts";
 import { Watches } from "../service/watch/watches.ts";
 import { defaultSpace } from "../wire/mod.ts";
 
@@ -92,13 +94,21 @@ export async function createService(options: ServiceOptions): Promise<Service> {
   const security = tls?.security ?? plainHttp;
   const { audit = null } = options;
   const access = new Access({ node, clock, audit });
-  const gateway = new Gateway({ node, clock, limits, links, security, access });
+  const router = new Router({ node, clock, limits, links, security, access });
+  const pipeline: Pipeline = new Pipeline({
+    node,
+    clock,
+    limits,
+    access,
+    router,
+    raiseLevel: ({ level, deadline }) => agreeOnLevel({ context, caller: ownCaller, deadline }, level),
+  });
   const newWatches = ({ name: space, id: group }: NamedSpace): Watches =>
     new Watches({ node, clock, limits, access, space, group });
   const watches = newWatches({ name: defaultSpace, id: groupZero });
   const events = new EventStreams({ node, clock, limits });
   const snapshots = new SnapshotStreams({ node, clock, limits });
-  const surveys = new NodeSurveys({ node, clock, access, security, gateway });
+  const surveys = new NodeSurveys({ node, clock, access, security, router });
   const bodies = new BodyReceiver(clock, limits);
   const requests = new RequestCounts();
   const { page = null, demo = null } = options;
@@ -127,7 +137,8 @@ export async function createService(options: ServiceOptions): Promise<Service> {
     space: defaultSpace,
     group: groupZero,
     spaces,
-    gateway,
+    pipeline,
+    router,
     access,
     watches,
     events,
@@ -136,13 +147,10 @@ export async function createService(options: ServiceOptions): Promise<Service> {
     clock,
     limits,
     bodies,
-    links,
-    security,
     requests,
     machine,
     start,
     certificates: tls?.certificates ?? (() => []),
-    routes: served,
   };
   const admission = new Admission({
     hostname: options.hostname,
@@ -154,7 +162,7 @@ export async function createService(options: ServiceOptions): Promise<Service> {
     hostname: options.hostname,
     port: options.port,
     listen: tls?.listen,
-    fetch: (request, upgrade) => serve({ context, admission, tls, page }, request, upgrade),
+    fetch: (request, upgrade) => serve({ context, routes: served, admission, tls, page }, request, upgrade),
     connectionLimit: newConnectionLimit({
       node,
       clock,
@@ -163,8 +171,10 @@ export async function createService(options: ServiceOptions): Promise<Service> {
       clientsElsewhere: options.clientsElsewhere,
     }),
     webSocket: new RpcService({
-      ...{ node, gateway, spaces, limits, logger, counters, requests, access },
-      agreeOnRanges: (request) => agreeOnRanges(context, request),
+      context,
+      logger,
+      counters,
+      spaceOf: ({ url }) => spaceTargetOf(parseTarget(url).path)?.name ?? null,
     }),
   });
   await server.bound;
@@ -174,11 +184,11 @@ export async function createService(options: ServiceOptions): Promise<Service> {
     connections: () => server.connections,
     counters,
     headersForPeers: () => access.headersFor(),
-    drain: () => gateway.drain(),
+    drain: () => router.drain(),
     context,
     async stop() {
       stopTelling();
-      gateway.stop();
+      router.stop();
       watches.stop();
       spaces.stop();
       events.stop();
@@ -195,6 +205,7 @@ interface Asked {
 
 interface Door {
   readonly context: ServiceContext;
+  readonly routes: readonly Route[];
   readonly admission: Admission;
   readonly tls: ServiceTls | null;
   readonly page: Page | null;
@@ -212,7 +223,7 @@ async function serve(door: Door, request: ServerRequest, upgrade: Upgrade): Prom
 
 /** Every check that comes before a route, in its order: nothing of a request is looked at before the checks above it passed. */
 async function answerOrError(
-  { context, admission, tls, page }: Door,
+  { context, routes, admission, tls, page }: Door,
   asked: Asked,
   request: ServerRequest,
   upgrade: Upgrade,
@@ -227,18 +238,21 @@ async function answerOrError(
       return await page({ request, servers: context.node.servers });
     }
     const inSpace = spaceTargetOf(target.path);
-    const route = routeOf(context.routes, target.path, inSpace);
+    const route = routeOf(routes, target.path, inSpace);
     asked.route = route === undefined ? null : inSpace === null ? route.path : pathInSpaces(route);
     const caller = context.access.callerOf(request);
     await context.access.identify(caller);
-    const exchange = { context, request, target, upgrade, deadline, caller };
+    const label = `${request.method} ${asked.route ?? "other"}`;
+    const forwardedTo = forwardTargetOf(request.headers);
+    const exchange = { context, routes, request, target, upgrade, deadline, caller, label, forwardedTo };
     if (inSpace === null || route === undefined) return await answer(exchange, route);
     const asking = { ...exchange, target: { path: inSpace.path, query: target.query } };
     return await answerInSpace(asking, { name: inSpace.name, route }, answer);
   } catch (error) {
     if (!(error instanceof ProaError)) throw error;
-    const { access } = context;
-    auditRefusal(access.audit, access.callerOf(request), `${request.method} ${asked.route ?? "other"}`, error);
+    // The service audits its own denials. The checks of origin and certificate come before any route.
+    if (asked.route === null)
+      deny({ context, caller: context.access.callerOf(request), label: `${request.method} other` }, error);
     return errorResponse(context, error);
   }
 }

@@ -1,14 +1,12 @@
 /** Rights that change while something is under way: what was allowed before counts for nothing after. */
 import { expect, test } from "bun:test";
-import { Access } from "../../src/service/access/access.ts";
-import { Caller } from "../../src/service/access/caller.ts";
-import { Gateway, type ServiceOutcome } from "../../src/service/routing/gateway.ts";
-import { defaultServiceLimits } from "../../src/service/limits.ts";
-import { plainHttp } from "../../src/client/security.ts";
 import { ByteWriter } from "../../src/lib/byte_writer.ts";
+import { Caller } from "../../src/service/access/caller.ts";
+import type { ServiceOutcome } from "../../src/service/request.ts";
 import { keyBytes, writeLevel, writePut, writeRules } from "../../src/wire/mod.ts";
 import { TestCluster } from "../node/cluster.ts";
 import { until, withCluster } from "./service_cluster.ts";
+import { pipelineOf } from "./test_pipeline.ts";
 import { basic, enableUsers, send, usersAndRoles } from "./users.ts";
 
 test("a write that is in flight while its right goes is checked again, and refused", async () => {
@@ -19,9 +17,7 @@ test("a write that is in flight while its right goes is checked again, and refus
   writeRules(setUp, await usersAndRoles());
   node.write(0, { commands: setUp.take(), count: 2 }, () => undefined);
   cluster.settle();
-  const { clock } = cluster;
-  const access = new Access({ node, clock });
-  const gateway = new Gateway({ node, clock, limits: defaultServiceLimits, links: null, security: plainHttp, access });
+  const { pipeline } = pipelineOf(cluster, node.id);
   const caller = new Caller("10.0.0.1", { authorization: null, commonName: null });
   caller.identity = { kind: "user", name: "writer", since: null, expiresAt: Infinity };
   const ends: string[] = [];
@@ -36,7 +32,7 @@ test("a write that is in flight while its right goes is checked again, and refus
       timeoutMs: 5000,
       count: 1,
     } as const;
-    gateway.submit({ ...request, body: writer.take(), caller }, (outcome: ServiceOutcome) => {
+    pipeline.submit({ ...request, body: writer.take(), caller }, (outcome: ServiceOutcome) => {
       ends.push(outcome.kind === "done" ? "done" : outcome.error.code);
     });
   };

@@ -2,7 +2,7 @@
 import { expect, test } from "bun:test";
 import { type ServerEvent, readServerEvents } from "../../src/client/http/server_events.ts";
 import { defaultServiceLimits } from "../../src/service/limits.ts";
-import { EventStreams } from "../../src/protocols/rest/events/event_streams.ts";
+import { EventStreams } from "../../src/service/cluster/event_streams.ts";
 import type { EventKind } from "../../src/events/mod.ts";
 import { isRecord } from "../../src/lib/json.ts";
 import { sampleOf } from "../events/samples.ts";

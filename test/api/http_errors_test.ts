@@ -1,17 +1,10 @@
 /** Errors for users: every code has its documented status, and says truthfully whether anything was applied. */
 import { expect, test } from "bun:test";
 import { readFileSync } from "node:fs";
-import {
-  heldError,
-  readTimeoutError,
-  refusalError,
-  statusOf,
-  transferError,
-  unknownError,
-} from "../../src/protocols/rest/request/http_errors.ts";
-import { exitOfCode, ProaError } from "../../src/lib/errors.ts";
-import type { ErrorCode } from "../../src/lib/errors.ts";
+import { type ErrorCode, exitOfCode, ProaError } from "../../src/lib/errors.ts";
 import type { RefusalReason } from "../../src/node/mod.ts";
+import { statusOf } from "../../src/protocols/rest/request/http_errors.ts";
+import { heldError, readTimeoutError, refusalError, transferError, unknownError } from "../../src/service/errors.ts";
 import { TestCluster } from "../node/cluster.ts";
 
 test("the statuses are those of the documentation", () => {

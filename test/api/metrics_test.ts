@@ -1,18 +1,17 @@
 /** `GET /metrics`: what it says of writes, requests and peers, in both formats, with and without a leader. */
 import { expect, test } from "bun:test";
-import { createService } from "../../src/server/service_port.ts";
-import { defaultServiceLimits } from "../../src/service/limits.ts";
-import { acceptedFormat } from "../../src/protocols/rest/accepted_format.ts";
-import { exposition } from "../../src/service/metrics/exposition.ts";
-import { RequestCounts } from "../../src/service/metrics/request_counts.ts";
-import { toleratedFailures } from "../../src/service/metrics/tolerated_failures.ts";
 import { ByteWriter } from "../../src/lib/byte_writer.ts";
 import { silentLogger } from "../../src/lib/logger.ts";
 import { systemClock } from "../../src/runtime/system_clock.ts";
+import { createService } from "../../src/server/service_port.ts";
+import { defaultServiceLimits } from "../../src/service/limits.ts";
+import { acceptedFormat } from "../../src/service/metrics/accepted_format.ts";
+import { exposition } from "../../src/service/metrics/exposition.ts";
+import { RequestCounts } from "../../src/service/metrics/request_counts.ts";
+import { toleratedFailures } from "../../src/service/metrics/tolerated_failures.ts";
 import { writeDelete } from "../../src/wire/mod.ts";
 import { until as untilTrue } from "../helpers/until.ts";
-import { serve, until, withCluster } from "./service_cluster.ts";
-import type { ClusterNode } from "./service_cluster.ts";
+import { type ClusterNode, serve, until, withCluster } from "./service_cluster.ts";
 
 /** Every line of the answer by its name and labels. */
 async function scrape({ url }: ClusterNode): Promise<ReadonlyMap<string, number>> {

@@ -1,4 +1,7 @@
 /** The Auth service of etcd, on the users and roles of the cluster: those that `proa user` and `proa role` show. */
+import { ProaError } from "../../lib/errors.ts";
+import { successor } from "../../lib/key_order.ts";
+import { grpcCodes } from "../../net/http2/mod.ts";
 import {
   changeRules,
   checkedName,
@@ -6,16 +9,15 @@ import {
   disableUsers,
   enableUsers,
   newestRules,
-} from "../../service/access/rules_changes.ts";
-import { innerExchange } from "../rest/request/inner_exchange.ts";
-import { signIn } from "../rest/access/sign_in_routes.ts";
-import { grpcCodes } from "../../net/http2/mod.ts";
-import { ProaError } from "../../lib/errors.ts";
-import { successor } from "../../lib/key_order.ts";
-import { type KeyRange, type Right, type RulesChange } from "../../wire/mod.ts";
-import { type EtcdContext, headerOf } from "./context.ts";
+  readRole,
+  readUser,
+  signIn,
+} from "../../service/access/users.ts";
+import type { KeyRange, Right, RulesChange } from "../../wire/mod.ts";
+import { clusterCallOf, type EtcdContext, headerOf } from "./context.ts";
 import { EtcdError, etcdError, type EtcdErrorName } from "./errors.ts";
 import { noBytes } from "./key_values.ts";
+import { ensureRoot } from "./permission.ts";
 import {
   AuthenticateRequest,
   AuthenticateResponse,
@@ -37,9 +39,7 @@ import {
   UserRevokeRoleRequest,
 } from "./proto/auth_messages.ts";
 import type { Fields, MessageType } from "./proto/schema.ts";
-import { ensureRoot, ensureUser } from "./permission.ts";
-import { type Handle, type Rpc, type UnaryRpc, unary } from "./rpc.ts";
-import { requestTimeoutMs } from "./store_access.ts";
+import { type Handle, type Rpc, unary, type UnaryRpc } from "./rpc.ts";
 
 const accesses = ["read", "write", "readwrite"] as const;
 const rootName = "root";
@@ -76,16 +76,17 @@ function rootCall<Q extends Fields, S extends Fields>(
 function enforcement(): readonly Rpc[] {
   return [
     rootCall(["AuthEnable", "enable"], Nothing, OnlyHeader, async (_, { context }) => {
-      const { users, enabled } = await newestRules(asking(context));
+      const { users, enabled } = await newestRules(clusterCallOf(context));
       if (enabled) return { header: headerOf(context) };
       const root = users.get(rootName);
       if (root === undefined) throw etcdError("rootUserNotExist");
       if (!root.roles.includes(rootName)) throw etcdError("rootRoleNotExist");
-      await named({}, () => enableUsers(asking(context)));
+      await named({}, () => enableUsers(clusterCallOf(context)));
       return { header: headerOf(context) };
     }),
     rootCall(["AuthDisable", "disable"], Nothing, OnlyHeader, async (_, { context }) => {
-      if ((await newestRules(asking(context))).enabled) await named({}, () => disableUsers(asking(context)));
+      if ((await newestRules(clusterCallOf(context))).enabled)
+        await named({}, () => disableUsers(clusterCallOf(context)));
       return { header: headerOf(context) };
     }),
     rootCall(["AuthStatus", "status"], Nothing, AuthStatusResponse, async (_, { context }) => {
@@ -93,9 +94,11 @@ function enforcement(): readonly Rpc[] {
       return { header: headerOf(context), enabled, authRevision: revision };
     }),
     call(["Authenticate", "authenticate"], AuthenticateRequest, AuthenticateResponse, async (request, { context }) => {
-      if (!(await newestRules(asking(context))).enabled) throw etcdError("authNotEnabled");
+      if (!(await newestRules(clusterCallOf(context))).enabled) throw etcdError("authNotEnabled");
       const { name, password } = request;
-      const token = await named({ UNAUTHORIZED: "authFailed" }, () => signIn(asking(context), { name, password }));
+      const { token } = await named({ UNAUTHORIZED: "authFailed" }, () =>
+        signIn(clusterCallOf(context), { name, password }),
+      );
       return { header: headerOf(context), token };
     }),
   ];
@@ -116,14 +119,12 @@ function users(): readonly Rpc[] {
       );
     }),
     call(["UserGet", "user/get"], NameRequest, RolesResponse, async ({ name }, { context }) => {
-      await ensureUser(context);
-      if (context.user.user !== name) await ensureRoot(context);
-      const user = (await newestRules(asking(context))).users.get(name);
-      if (user === undefined) throw etcdError("userNotFound");
+      const user = await readUser(clusterCallOf(context), name);
+      if (user === null) throw etcdError("userNotFound");
       return { header: headerOf(context), roles: user.roles };
     }),
     rootCall(["UserList", "user/list"], Nothing, UserListResponse, async (_, { context }) => {
-      return { header: headerOf(context), users: [...(await newestRules(asking(context))).users.keys()] };
+      return { header: headerOf(context), users: [...(await newestRules(clusterCallOf(context))).users.keys()] };
     }),
     rootCall(["UserDelete", "user/delete"], NameRequest, OnlyHeader, ({ name }, { context }) =>
       change(context, { ...missing, INVALID_REQUEST: "invalidManagement" }, { kind: "deleteUser", name }),
@@ -143,7 +144,7 @@ function users(): readonly Rpc[] {
       UserGrantRoleRequest,
       OnlyHeader,
       async ({ user: name, role }, { context }) => {
-        const { users: all, roles: known } = await newestRules(asking(context));
+        const { users: all, roles: known } = await newestRules(clusterCallOf(context));
         if (!all.has(name)) throw etcdError("userNotFound");
         if (role !== rootName && !known.has(role)) throw etcdError("roleNotFound");
         if (all.get(name)?.roles.includes(role) === true) return { header: headerOf(context) };
@@ -155,7 +156,7 @@ function users(): readonly Rpc[] {
       UserRevokeRoleRequest,
       OnlyHeader,
       async ({ name, role }, { context }) => {
-        if (!(await newestRules(asking(context))).users.has(name)) throw etcdError("userNotFound");
+        if (!(await newestRules(clusterCallOf(context))).users.has(name)) throw etcdError("userNotFound");
         const names = { NOT_FOUND: "roleNotGranted", INVALID_REQUEST: "invalidManagement" } as const;
         return change(context, names, { kind: "takeRole", name, role });
       },
@@ -172,23 +173,22 @@ function roles(): readonly Rpc[] {
       return change(context, { ALREADY_EXISTS: "roleExists" }, { kind: "addRole", name: checkedName("role", name) });
     }),
     call(["RoleGet", "role/get"], RoleRequest, RoleGetResponse, async ({ role }, { context }) => {
-      await ensureUser(context);
-      const rules = await newestRules(asking(context));
-      const own = rules.users.get(context.user.user ?? "")?.roles ?? [];
-      if (!own.includes(role)) await ensureRoot(context);
-      const rights = role === rootName ? [] : rules.roles.get(role); // root needs none, and clients know that
-      if (rights === undefined) throw etcdError("roleNotFound");
+      const rights = await readRole(clusterCallOf(context), role);
+      if (rights === null) throw etcdError("roleNotFound");
       return {
         header: headerOf(context),
         perm: rights.filter(({ space }) => space === context.service.space).map(permissionOf),
       };
     }),
     rootCall(["RoleList", "role/list"], Nothing, RolesResponse, async (_, { context }) => {
-      return { header: headerOf(context), roles: [...(await newestRules(asking(context))).roles.keys(), rootName] };
+      return {
+        header: headerOf(context),
+        roles: [...(await newestRules(clusterCallOf(context))).roles.keys(), rootName],
+      };
     }),
     rootCall(["RoleDelete", "role/delete"], RoleRequest, OnlyHeader, async ({ role: name }, { context }) => {
       if (name !== rootName) return change(context, missing, { kind: "deleteRole", name });
-      const { enabled, users } = await newestRules(asking(context));
+      const { enabled, users } = await newestRules(clusterCallOf(context));
       if (enabled) throw etcdError("invalidManagement");
       // It exists always: what is left of its deletion is that nobody has it any more.
       const holders = [...users.values()].filter(({ roles }) => roles.includes(rootName));
@@ -215,15 +215,11 @@ function roles(): readonly Rpc[] {
     ),
     rootCall(["RoleRevokePermission", "role/revoke"], RoleRevokeRequest, OnlyHeader, async (request, { context }) => {
       const { role: name } = request;
-      if (!(await newestRules(asking(context))).roles.has(name)) throw etcdError("roleNotFound");
+      if (!(await newestRules(clusterCallOf(context))).roles.has(name)) throw etcdError("roleNotFound");
       const right = { space: context.service.space, access: "readwrite", ...rangeOf(request) } as const;
       return change(context, { NOT_FOUND: "permissionNotGranted" }, { kind: "forbid", name, right });
     }),
   ];
-}
-
-function asking({ cluster, user }: EtcdContext): ReturnType<typeof innerExchange> {
-  return innerExchange(cluster, { caller: user }, requestTimeoutMs);
 }
 
 type Names = Partial<Record<ProaError["code"], EtcdErrorName>>;
@@ -233,7 +229,7 @@ async function change(
   names: Names,
   ...wanted: readonly RulesChange[]
 ): Promise<{ readonly header: ReturnType<typeof headerOf> }> {
-  if (wanted.length > 0) await named(names, () => changeRules(asking(context), wanted));
+  if (wanted.length > 0) await named(names, () => changeRules(clusterCallOf(context), wanted));
   return { header: headerOf(context) };
 }
 

@@ -1,10 +1,10 @@
 /** Who calls, and about which space: clients that show the same share what was found out about them, and their requests. */
-import { Caller, stranger } from "../../service/access/caller.ts";
-import { pollHost } from "../../service/spaces/watch_relay.ts";
-import type { ServiceContext } from "../rest/request/exchange.ts";
 import type { CallHead } from "../../net/http2/mod.ts";
+import { Caller, stranger } from "../../service/access/caller.ts";
+import type { ServiceContext } from "../../service/context.ts";
+import { watchChanges } from "../../service/watch/watch_changes.ts";
 import { defaultSpace } from "../../wire/mod.ts";
-import { clusterIdOf, type EtcdContext, type Poll } from "./context.ts";
+import { clusterIdOf, type EtcdContext } from "./context.ts";
 import { etcdNotFound } from "./errors.ts";
 import { StoreAccess } from "./store_access.ts";
 
@@ -65,7 +65,7 @@ class ClientsOfSpace {
 
   /** A token stands in `token` over gRPC, and in `authorization` over HTTP/1.1, without a scheme. */
   contextOf(call: CallHead): EtcdContext {
-    if (!this.service.access.rules.enabled) return this.open;
+    if (this.isAnonymous) return this.open;
     const { client } = call;
     const token = call.metadata("token") ?? call.metadata("authorization");
     const commonName = client.certificate?.commonName ?? "";
@@ -81,41 +81,27 @@ class ClientsOfSpace {
     return context;
   }
 
+  /** Without users and without an audit log, nothing depends on which client calls. */
+  private get isAnonymous(): boolean {
+    const { rules, audit } = this.service.access;
+    return !rules.enabled && audit === null;
+  }
+
   private contextFor(user: Caller): EtcdContext {
     const { service, cluster } = this;
-    const { gateway, clock, limits, node, group } = service;
-    const currentTerm = (): number => this.term ?? gateway.viewOf(group).term;
+    const { router, node, group } = service;
+    const currentTerm = (): number => this.term ?? router.viewOf(group).term;
     return {
-      ...{ user, service, cluster, poll: this.poll },
-      store: new StoreAccess(gateway, clock, { ...limits, comparesRanges: true }, { user, group }),
+      user,
+      service,
+      cluster,
+      poll: (request, done) => watchChanges(service, { ...request, label: "etcd watch" }, done),
+      store: new StoreAccess(service, user),
       clusterId: clusterIdOf(node),
-      ofStream: () =>
-        service.access.rules.enabled ? this.contextFor(new Caller(user.from, user.credentials)) : this.open,
+      ofStream: () => (this.isAnonymous ? this.open : this.contextFor(new Caller(user.from, user.credentials))),
       get term() {
         return currentTerm();
       },
     };
   }
-
-  /** Here, or at a node that hosts the space. */
-  private readonly poll: Poll = (request, done) => {
-    const { node, gateway, spaces, space: name, group, limits } = this.service;
-    if (node.hosts(group)) return spaces.contextOf({ name, id: group }).watches.poll(request, done);
-    let isWanted = true;
-    const timeoutMs = Math.min(request.timeoutMs, limits.timeoutMsMax); // what other nodes take
-    const relayed = {
-      requestId: 0,
-      kind: "watch",
-      consistency: "stale",
-      group,
-      hops: 0,
-      count: 1,
-      ...request,
-      timeoutMs,
-    } as const;
-    pollHost({ node, gateway }, relayed, (outcome) => {
-      if (isWanted) done(outcome);
-    });
-    return () => (isWanted = false);
-  };
 }

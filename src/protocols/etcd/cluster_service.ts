@@ -1,7 +1,10 @@
 /** The Cluster service of etcd: the members, and how they change. */
-import { callRoute } from "../rest/inner_call.ts";
 import { ProaError } from "../../lib/errors.ts";
-import { type EtcdContext, headerOf } from "./context.ts";
+import { grpcCodes } from "../../net/http2/mod.ts";
+import type { MembershipRequest } from "../../node/mod.ts";
+import { changeMembers } from "../../service/cluster/members.ts";
+import { newestRevision } from "./commands.ts";
+import { clusterCallOf, type EtcdContext, headerOf } from "./context.ts";
 import { EtcdError, etcdError, type EtcdErrorName } from "./errors.ts";
 import type { Members } from "./members.ts";
 import {
@@ -18,9 +21,6 @@ import {
 } from "./proto/cluster_messages.ts";
 import type { Id } from "./proto/schema.ts";
 import { type Rpc, unary } from "./rpc.ts";
-import { grpcCodes } from "../../net/http2/mod.ts";
-import { newestRevision } from "./commands.ts";
-import { requestTimeoutMs } from "./store_access.ts";
 
 /** The service port of a node is so far above its replicate port, unless it is told otherwise. */
 const servicePortDistance = 1000;
@@ -31,15 +31,15 @@ const noRevision = 0;
 export function clusterService(members: Members): readonly Rpc[] {
   const change = async (
     context: EtcdContext,
-    body: unknown,
+    request: MembershipRequest,
   ): Promise<{
     readonly header: ReturnType<typeof headerOf>;
     readonly members: Awaited<ReturnType<Members["list"]>>;
   }> => {
     try {
-      await callRoute(context.cluster, { path: "/v1/members", body, caller: context.user }, requestTimeoutMs);
+      await changeMembers(clusterCallOf(context), { request, plan: false });
     } catch (error) {
-      throw errorOf(error, body);
+      throw errorOf(error, request);
     }
     return { header: headerOf(context, noRevision), members: await members.list() };
   };
@@ -59,7 +59,7 @@ export function clusterService(members: Members): readonly Rpc[] {
       MemberAddResponse,
       async ({ peerURLs }, { context }) => {
         const server = serverOf(context, peerURLs);
-        const answer = await change(context, { add: server });
+        const answer = await change(context, { kind: "add", server });
         return { ...answer, member: answer.members.find(({ ID }) => ID === server.id) ?? null };
       },
     ),
@@ -69,7 +69,7 @@ export function clusterService(members: Members): readonly Rpc[] {
       MemberRemoveResponse,
       async ({ ID }, { context }) => {
         try {
-          return await change(context, { remove: memberId(ID) });
+          return await change(context, { kind: "remove", id: memberId(ID) });
         } catch (error) {
           const isMember = (await members.list()).some((member) => member.ID === ID);
           throw error instanceof EtcdError && !isMember ? etcdError("memberNotFound") : error;
@@ -83,7 +83,7 @@ export function clusterService(members: Members): readonly Rpc[] {
       async ({ ID }, { context }) => {
         const member = (await members.list()).find((other) => other.ID === ID);
         if (member?.isLearner === false) throw etcdError("memberNotLearner");
-        return change(context, { promote: memberId(ID) });
+        return change(context, { kind: "promote", id: memberId(ID) });
       },
     ),
     unary(
@@ -123,9 +123,9 @@ function movesByRestart(): EtcdError {
   return new EtcdError(grpcCodes.failedPrecondition, `etcdserver: ${reason}`);
 }
 
-function errorOf(error: unknown, body: unknown): unknown {
+function errorOf(error: unknown, request: MembershipRequest): unknown {
   if (!(error instanceof ProaError)) return error;
-  const isPromotion = typeof body === "object" && body !== null && "promote" in body;
+  const isPromotion = request.kind === "promote";
   const names: Partial<Record<ProaError["code"], EtcdErrorName>> = {
     NOT_FOUND: "memberNotFound",
     NOT_CAUGHT_UP: "learnerNotReady",

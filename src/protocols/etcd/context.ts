@@ -1,10 +1,11 @@
 /** What the services of etcd share: the store, the node, and the header of every answer. */
-import type { Caller } from "../../service/access/caller.ts";
-import type { ServiceContext } from "../rest/request/exchange.ts";
 import type { NodeService } from "../../node/mod.ts";
+import type { Caller } from "../../service/access/caller.ts";
+import type { Call } from "../../service/call.ts";
+import type { ServiceContext } from "../../service/context.ts";
 import type { ResponseHeader } from "./proto/kv_messages.ts";
 import type { Id } from "./proto/schema.ts";
-import type { StoreAccess } from "./store_access.ts";
+import { requestTimeoutMs, type StoreAccess } from "./store_access.ts";
 
 /** Answers once there are changes, or the time is up. Returns how to stop waiting. */
 export type Poll = ServiceContext["watches"]["poll"];
@@ -29,8 +30,8 @@ export interface EtcdContext {
 
 /** The header of an answer; without a revision: with that of this node. */
 export function headerOf(context: EtcdContext, revision?: number): ResponseHeader {
-  const { node, gateway, group } = context.service;
-  const view = gateway.viewOf(group);
+  const { node, router, group } = context.service;
+  const view = router.viewOf(group);
   return {
     cluster_id: context.clusterId,
     member_id: node.id,
@@ -42,4 +43,14 @@ export function headerOf(context: EtcdContext, revision?: number): ResponseHeade
 /** The first 16 of the 32 hexadecimal digits. */
 export function clusterIdOf(node: NodeService): bigint {
   return BigInt(`0x${node.status(0).cluster_id.slice(0, 16)}`);
+}
+
+/** A service call of this client in the space that it addresses. */
+export function callOf({ service, user }: EtcdContext, label = "etcd"): Call {
+  return { context: service, caller: user, deadline: service.clock.now() + requestTimeoutMs, label };
+}
+
+/** A service call about the whole cluster, such as its members or users. */
+export function clusterCallOf(context: EtcdContext): Call {
+  return { ...callOf(context), context: context.cluster };
 }

@@ -1,5 +1,6 @@
 /** The KV service of etcd: one key, a range, or a transaction. */
 import type { ByteWriter } from "../../lib/byte_writer.ts";
+import { compactHistory } from "../../service/keys/compaction.ts";
 import {
   readGetAnswer,
   readRangeAnswer,
@@ -10,10 +11,8 @@ import {
   writeRange,
   writeTxnQuery,
 } from "../../wire/mod.ts";
-import { callRoute } from "../rest/inner_call.ts";
-import { isRecord } from "../../lib/json.ts";
 import { done, readKey, runTogether, written } from "./commands.ts";
-import { type EtcdContext, headerOf } from "./context.ts";
+import { callOf, type EtcdContext, headerOf } from "./context.ts";
 import { etcdError } from "./errors.ts";
 import { fastPut, fastRange } from "./fast_calls.ts";
 import { checkPut, keyValueOf, leaseOf, rangeOf } from "./key_values.ts";
@@ -32,7 +31,7 @@ import {
 } from "./proto/kv_messages.ts";
 import { RangeReader, readRange } from "./ranges.ts";
 import { type Rpc, unary } from "./rpc.ts";
-import { requestTimeoutMs, type StoreAccess } from "./store_access.ts";
+import type { StoreAccess } from "./store_access.ts";
 import { runTxn } from "./txn.ts";
 
 export function kvService(): readonly Rpc[] {
@@ -146,8 +145,7 @@ export async function deleteKeys(
 }
 
 /** Forgets what only revisions below `revision` show. Returns the revision of the store. */
-async function compact({ service, user }: EtcdContext, revision: number): Promise<number> {
+async function compact(context: EtcdContext, revision: number): Promise<number> {
   if (revision <= 0) throw etcdError("compacted");
-  const answer = await callRoute(service, { path: "/v1/compact", body: { revision }, caller: user }, requestTimeoutMs);
-  return isRecord(answer) ? Number(answer["revision"]) : revision;
+  return (await compactHistory(callOf(context), revision)).revision;
 }

@@ -1,8 +1,7 @@
 /** The members of the cluster as etcd names them. Each node knows only its own port for this API, so the others are asked. */
-import type { ServiceContext } from "../rest/request/exchange.ts";
-import { statusOfPeer } from "../../service/routing/forwarding.ts";
 import { isRecord } from "../../lib/json.ts";
 import type { Server } from "../../raft/mod.ts";
+import type { ServiceContext } from "../../service/context.ts";
 import type { Member } from "./proto/cluster_messages.ts";
 
 /** How long what a member has said is taken for true. Milliseconds. */
@@ -51,7 +50,7 @@ export class Members {
   private async ask(server: Server, now: number): Promise<Said | null> {
     const known = this.known.get(server.id);
     if (known !== undefined && now < known.at + knownMs) return known;
-    const status = await statusOfPeer({ context: this.service }, server, patienceMs);
+    const status = await this.service.router.http.get(server, "/api/status", patienceMs);
     if (!isRecord(status)) return known ?? null;
     const said = { address: typeof status["etcd"] === "string" ? status["etcd"] : null, at: now };
     this.known.set(server.id, said);

@@ -1,14 +1,14 @@
 /** What the port answers to a plain `GET`, beside the calls of the API: what balancers, scripts and Prometheus ask etcd for. */
-import { answerAs } from "../rest/inner_call.ts";
-import type { ServiceContext } from "../rest/request/exchange.ts";
+import { ProaError } from "../../lib/errors.ts";
 import { ServerResponse } from "../../net/http/response.ts";
 import type { ServerRequest } from "../../net/http/types.ts";
-import { ProaError } from "../../lib/errors.ts";
+import type { ServiceContext } from "../../service/context.ts";
+import { scrapeMetrics } from "../../service/metrics/scrape.ts";
+import { clusterCallOf } from "./context.ts";
 import { statusOfError } from "./errors.ts";
 import { errorAnswer, wrongMethod } from "./json_gateway.ts";
 import { etcdVersion } from "./maintenance_service.ts";
 import type { ContextOf } from "./rpc.ts";
-import { requestTimeoutMs } from "./store_access.ts";
 
 const json = { "content-type": "application/json" };
 const text = { "content-type": "text/plain; charset=utf-8" };
@@ -42,11 +42,14 @@ export class PlainPaths {
   /** Those of the service port, for the same clients. */
   private async metrics(request: ServerRequest): Promise<ServerResponse> {
     const { headers, client } = request;
-    const { user: caller } = this.contextOf({ client, metadata: (name) => headers.get(name) });
+    const context = this.contextOf({ client, metadata: (name) => headers.get(name) });
     try {
-      return await answerAs(this.service, request, { path: "/metrics", caller }, requestTimeoutMs);
+      const metrics = await scrapeMetrics(clusterCallOf(context), headers.get("accept"));
+      return new ServerResponse(metrics.text, {
+        headers: { "content-type": metrics.contentType, "cache-control": "no-store" },
+      });
     } catch (error) {
-      const status = error instanceof ProaError ? statusOfError(error, caller) : null;
+      const status = error instanceof ProaError ? statusOfError(error, context.user) : null;
       if (status === null) throw error;
       return errorAnswer(status);
     }

@@ -1,17 +1,17 @@
 /** The port on which a node speaks the API of etcd: gRPC on HTTP/2, and JSON on HTTP/1.1. */
-import { Admission } from "../../service/access/origin_check.ts";
-import { checkClient, type ServiceTls } from "../../service/access/tls.ts";
-import { newConnectionLimit } from "../../service/connection_limit.ts";
-import type { ServiceContext } from "../rest/request/exchange.ts";
+import { ProaError } from "../../lib/errors.ts";
+import type { Logger } from "../../lib/logger.ts";
 import { ServerResponse } from "../../net/http/response.ts";
 import type { HttpServer, ServerRequest } from "../../net/http/types.ts";
 import { grpcCodes, GrpcHandler, Http2Server } from "../../net/http2/mod.ts";
-import { ProaError } from "../../lib/errors.ts";
-import type { Logger } from "../../lib/logger.ts";
 import type { Runtime } from "../../runtime/runtime.ts";
+import { Admission } from "../../service/access/origin_check.ts";
+import { checkClient, type ServiceTls } from "../../service/access/tls.ts";
+import { newConnectionLimit } from "../../service/connection_limit.ts";
+import type { ServiceContext } from "../../service/context.ts";
 import { authService } from "./auth_service.ts";
-import { clusterService } from "./cluster_service.ts";
 import { Clients } from "./clients.ts";
+import { clusterService } from "./cluster_service.ts";
 import { electionService } from "./election_service.ts";
 import { healthService } from "./health_service.ts";
 import { forbidden, JsonGateway } from "./json_gateway.ts";

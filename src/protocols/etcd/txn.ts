@@ -2,11 +2,9 @@
  * Transactions as etcd has them, by those of the store. Most are the same thing. One that holds others, or keeps a part of what a key is,
  * is decided by what its keys are now, and carried out on the condition that they still are that.
  */
-import { agreeOnRanges } from "../../service/keys/range_comparisons.ts";
 import { ProaError } from "../../lib/errors.ts";
 import {
   type CommandResult,
-  comparesRanges,
   type Comparison,
   readGetAnswer,
   readTxnResult,
@@ -21,9 +19,9 @@ import { etcdError } from "./errors.ts";
 import { keyValueOf, noBytes, rangeOf, textOf } from "./key_values.ts";
 import type { Compare, KeyValue, RequestOp, ResponseOp, TxnRequest, TxnResponse } from "./proto/kv_messages.ts";
 import { RangeReader, readRange } from "./ranges.ts";
-import { requestTimeoutMs, type StoreAccess } from "./store_access.ts";
-import { comparisonOf, conditionFor, holds, type SeenKey, type SeenState } from "./txn_compare.ts";
+import type { StoreAccess } from "./store_access.ts";
 import { checkTxn } from "./txn_checks.ts";
+import { comparisonOf, conditionFor, holds, type SeenKey, type SeenState } from "./txn_compare.ts";
 import { TxnPlan } from "./txn_plan.ts";
 
 export type TxnAnswer = Omit<TxnResponse, "header"> & { readonly revision: number };
@@ -41,10 +39,9 @@ export async function runTxn(context: EtcdContext, request: TxnRequest): Promise
   return { revision: result.revision, succeeded, responses };
 }
 
-async function write({ store, service, user: caller }: EtcdContext, txn: Txn): Promise<CommandResult> {
+async function write({ store }: EtcdContext, txn: Txn): Promise<CommandResult> {
   const commands = written((writer) => writeTxn(writer, txn));
-  if (comparesRanges(txn))
-    await agreeOnRanges(service, { caller, group: service.group, commands, timeoutMs: requestTimeoutMs });
+
   try {
     return done(await store.run((writer) => writer.bytes(commands)));
   } catch (error) {

@@ -137,9 +137,9 @@ class WatchStream implements StreamReceiver<MessageOf<typeof WatchRequest>> {
 
   /** Ends the stream once there has been no leader for a while: the client then asks another node. */
   private watchLeader(): () => void {
-    const { node, gateway, group, clock } = this.context.service;
+    const { node, router, group, clock } = this.context.service;
     const look = (): void => {
-      const hasLeader = gateway.viewOf(group).leader !== null;
+      const hasLeader = router.viewOf(group).leader !== null;
       if (hasLeader) this.cancelTimer?.();
       if (hasLeader) this.cancelTimer = null;
       else

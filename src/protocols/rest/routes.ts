@@ -1,8 +1,8 @@
 /** Which handler answers which request; everything that no handler takes is refused here, with what there is instead. */
+import { invalidRequest, type ProaError } from "../../lib/errors.ts";
 import type { ServerResponse } from "../../net/http/response.ts";
-import type { ProaError } from "../../lib/errors.ts";
-import { invalidRequest } from "../../lib/errors.ts";
-import { getLive, getReady, getStatus, postTransfer } from "./cluster/cluster_routes.ts";
+import { authorize } from "../../service/call.ts";
+import { groupZero } from "../../service/group.ts";
 import { getAuth, postAuth, postToken } from "./access/sign_in_routes.ts";
 import {
   deleteRole,
@@ -18,6 +18,7 @@ import {
   postRoles,
   postUsers,
 } from "./access/user_routes.ts";
+import { getLive, getReady, getStatus, postTransfer } from "./cluster/cluster_routes.ts";
 import { postCompact } from "./cluster/compact_routes.ts";
 import { postLevel } from "./cluster/level_routes.ts";
 import { getMachine } from "./cluster/machine_route.ts";
@@ -26,7 +27,6 @@ import { getNodes } from "./cluster/nodes_routes.ts";
 import { getSettings, patchSettings } from "./cluster/settings_routes.ts";
 import { getSnapshot } from "./cluster/snapshot_routes.ts";
 import { getEvents } from "./events/event_routes.ts";
-import { groupZero } from "../../service/group.ts";
 import { postBatch } from "./keys/batch_routes.ts";
 import { getHistory } from "./keys/history_routes.ts";
 import {
@@ -50,7 +50,6 @@ import {
 import { postTxn } from "./keys/txn_routes.ts";
 import { getMetrics } from "./metrics_route.ts";
 import {
-  ensureAllowed,
   type Exchange,
   forAnybody,
   forKeys,
@@ -63,6 +62,7 @@ import {
 import { emptyResponse, errorResponse, jsonResponse, viewHeaders } from "./request/responses.ts";
 import { parseQuery } from "./request/target.ts";
 import type { SpaceTarget } from "./spaces/in_space.ts";
+import { relayToHost } from "./spaces/relay.ts";
 import { deleteSpace, getSpace, getSpaces, isSpacePath, patchSpace, postSpaces } from "./spaces/space_routes.ts";
 import { getWatch } from "./watch/watch_routes.ts";
 
@@ -77,11 +77,12 @@ const openRpc: Handler = ({ context, request, upgrade }) => {
 };
 
 /** Loads what makes the document when it is asked for: few ever do. */
-const getOpenapi: Handler = async ({ context, target }) => {
+const getOpenapi: Handler = async (exchange) => {
+  const { context, target } = exchange;
   parseQuery(target.query, []);
   const { openapiDocument } = await import("./openapi/document.ts");
   const { node } = context;
-  return jsonResponse(context, { status: 200 }, openapiDocument(context.routes, node.status(groupZero).version));
+  return jsonResponse(context, { status: 200 }, openapiDocument(exchange.routes, node.status(groupZero).version));
 };
 
 /** Those about one space: as they are here about `default`, and behind `/v1/spaces/{space}` about any. */
@@ -112,15 +113,15 @@ const routesOfSpaces: readonly Route[] = [
     takesId: true,
   },
   exact("/v1/history", { GET: forKeys(getHistory) }),
-  exact("/v1/watch", { GET: forKeys(getWatch) }),
-  exact("/v1/events", { GET: forUsers(getEvents) }),
+  { ...exact("/v1/watch", { GET: forKeys(getWatch) }), needsReplica: true },
+  { ...exact("/v1/events", { GET: forUsers(getEvents) }), needsReplica: true },
   exact("/v1/nodes", { GET: forUsers(getNodes) }),
   exact("/v1/settings", { GET: forUsers(getSettings), PATCH: forRoot(patchSettings) }),
-  exact("/v1/snapshot", { GET: forRoot(getSnapshot) }), // with the digests of all passwords
+  { ...exact("/v1/snapshot", { GET: forRoot(getSnapshot) }), needsReplica: true }, // with the digests of all passwords
   exact("/v1/leader/transfer", { POST: forRoot(postTransfer) }),
   exact("/v1/compact", { POST: forRoot(postCompact) }),
   exact("/api/status", { GET: forUsers(getStatus) }),
-  exact("/readyz", { GET: forAnybody(getReady) }),
+  { ...exact("/readyz", { GET: forAnybody(getReady) }), needsReplica: true },
   exact("/rpc", { GET: forAnybody(openRpc) }), // each of its frames is checked
 ];
 
@@ -165,7 +166,7 @@ export async function answer(exchange: Exchange, route: Route | undefined): Prom
   const { request, target, context } = exchange;
   const isOptions = request.method === "OPTIONS";
   if (isOptions && target.path === "/") return emptyResponse(context, { status: 204, headers: { allow: anyMethod } });
-  if (route === undefined) return errorResponse(context, unknownRoute(target.path, context.routes), { status: 404 });
+  if (route === undefined) return errorResponse(context, unknownRoute(target.path, exchange.routes), { status: 404 });
   const allow = allowedBy(route);
   if (isOptions) return emptyResponse(context, { status: 204, headers: { allow } });
   const method = request.method === "HEAD" ? "GET" : request.method;
@@ -173,9 +174,9 @@ export async function answer(exchange: Exchange, route: Route | undefined): Prom
   if (served !== undefined) {
     if (route.takesId !== true || method === "GET") refuseId(request.headers, `${method} ${route.path}`);
     const { needs } = served;
-    if (needs !== "nothing")
-      await ensureAllowed(exchange, (caller) => exchange.context.access.problemWithNeed(caller, needs));
-    return served.handler(exchange);
+    if (needs !== "nothing") await authorize(exchange, needs);
+    const isRemote = route.needsReplica === true && !context.node.hosts(context.group);
+    return isRemote ? relayToHost(exchange) : served.handler(exchange);
   }
   return errorResponse(context, wrongMethod(route, request.method, allow), { status: 405, headers: { allow } });
 }

@@ -1,42 +1,30 @@
 /** The WebSocket at /rpc: batches of commands and queries as frames, many in flight, answered in any order. */
-import type { ServerRequest, ServerWebSocket, WebSocketHandler, WebSocketReceiver } from "../../net/http/types.ts";
 import { unreachable } from "../../lib/assert.ts";
 import { ByteWriter } from "../../lib/byte_writer.ts";
 import { CorruptError, invalidRequest, ProaError } from "../../lib/errors.ts";
 import type { Logger } from "../../lib/logger.ts";
-import type { NodeService } from "../../node/mod.ts";
+import type { ServerRequest, ServerWebSocket, WebSocketHandler, WebSocketReceiver } from "../../net/http/types.ts";
 import type { GroupId } from "../../raft/mod.ts";
+import { type Caller, stranger } from "../../service/access/caller.ts";
+import { deny } from "../../service/call.ts";
+import { spaceStatus } from "../../service/cluster/status_json.ts";
+import type { ServiceContext } from "../../service/context.ts";
+import { groupZero, spaceOf } from "../../service/group.ts";
+import type { ServiceLimits } from "../../service/limits.ts";
+import { failed, isCausedByContent, type ServiceOutcome } from "../../service/request.ts";
+import { watchChanges } from "../../service/watch/watch_changes.ts";
 import {
   decodeQuery,
   decodeRequest,
-  levelOf,
   requestIdOf,
-  validateCommands,
+  type RpcRequest,
+  type RpcStatus,
   validateQueries,
   writeError,
   writeResponseHeader,
 } from "../../wire/mod.ts";
-import type { CommandLimits, RpcRequest, RpcStatus } from "../../wire/mod.ts";
-import type { Access } from "../../service/access/access.ts";
-import { auditRefusal } from "../../service/access/audit.ts";
-import { type Caller, stranger } from "../../service/access/caller.ts";
-import { statusJson } from "../rest/cluster/status_json.ts";
-import { groupZero, spaceOf } from "../../service/group.ts";
-import type { ComparingRequest } from "../../service/keys/range_comparisons.ts";
-import type { Gateway, ServiceOutcome } from "../../service/routing/gateway.ts";
-import type { ServiceLimits } from "../../service/limits.ts";
-import type { RequestCounts } from "../../service/metrics/request_counts.ts";
-import type { ServiceContext } from "../rest/request/exchange.ts";
-import { parseTarget } from "../rest/request/target.ts";
-import { guestStatus } from "../rest/spaces/guest_status.ts";
-import { spaceTargetOf } from "../rest/spaces/in_space.ts";
-import type { ServedSpaces } from "../../service/spaces/served_spaces.ts";
-import { pollHost } from "../../service/spaces/watch_relay.ts";
 
 const utf8 = new TextEncoder();
-
-/** What a frame may hold depends on what the cluster has agreed on. */
-type FrameLimits = ServiceLimits & CommandLimits;
 
 /** How many clients of another node are remembered: each has another proof every few minutes. */
 const forwardedMax = 10_000;
@@ -54,17 +42,15 @@ export function newRpcCounters(): RpcCounters {
 }
 
 export interface RpcServiceOptions {
-  readonly node: NodeService;
-  readonly gateway: Gateway;
-  readonly spaces: ServedSpaces<Pick<ServiceContext, "events" | "space" | "watches">>;
-  readonly limits: ServiceLimits;
+  readonly context: ServiceContext;
   readonly logger: Logger;
   readonly counters: RpcCounters;
-  readonly requests: RequestCounts;
-  readonly access: Access;
-  /** Sees to it that transactions may compare ranges; rejects with what is in the way. */
-  readonly agreeOnRanges: (request: ComparingRequest) => Promise<void>;
+  /** The space that the path of a handshake names; null for `/rpc` itself. */
+  readonly spaceOf: (handshake: ServerRequest) => string | null;
 }
+
+/** The names of requests in the audit log. */
+const labels = { write: "frame write", read: "frame read", watch: "frame watch", status: "frame status" } as const;
 
 export class RpcService implements WebSocketHandler {
   readonly messageBytesMax: number;
@@ -74,12 +60,12 @@ export class RpcService implements WebSocketHandler {
 
   constructor(options: RpcServiceOptions) {
     this.options = options;
-    this.messageBytesMax = options.limits.messageBytesMax;
+    this.messageBytesMax = options.context.limits.messageBytesMax;
   }
 
   open(socket: ServerWebSocket, handshake: ServerRequest): WebSocketReceiver {
-    const space = spaceTargetOf(parseTarget(handshake.url).path)?.name ?? null;
-    const caller = this.options.access.callerOf(handshake);
+    const space = this.options.spaceOf(handshake);
+    const caller = this.options.context.access.callerOf(handshake);
     return new RpcSession(socket, { caller, space, ...this.options }, this.writer);
   }
 }
@@ -94,8 +80,6 @@ class RpcSession implements WebSocketReceiver {
   /** What waits for changes on this connection. */
   private readonly polls = new Set<{ cancel: () => void }>();
   private closed = false;
-  private known: { readonly level: number; readonly ofCluster: FrameLimits; readonly ofSpaces: FrameLimits } | null =
-    null;
 
   constructor(socket: ServerWebSocket, options: RpcSession["options"], writer: ByteWriter) {
     this.socket = socket;
@@ -114,51 +98,43 @@ class RpcSession implements WebSocketReceiver {
 
   /** Which group a request means, as far as this node knows; null: it knows none. */
   private groupOf({ group }: RpcRequest): GroupId | null {
-    const { space, spaces } = this.options;
+    const { space } = this.options;
+    const { spaces } = this.options.context;
     if (space === null || group !== groupZero) return spaces.has(group) ? group : null;
     return spaces.named(space)?.id ?? null;
   }
 
   /** The space may have been made a moment ago. */
   private async findGroup(request: RpcRequest): Promise<void> {
-    const { space, spaces, access } = this.options;
+    const { space, context } = this.options;
+    const { spaces, access } = context;
     await access.catchUp();
     const group = this.groupOf(request);
     if (group !== null) return this.take({ ...request, group });
-    const stranger = access.problemWithNeed(this.callerOf(request), "user");
+    const caller = this.callerOf(request);
+    const denial = access.problemWithNeed(caller, "user");
     const isNamed = space !== null && request.group === groupZero;
     const missing = isNamed
       ? spaces.unknown(space)
       : invalidRequest(request.kind, `there is no group ${request.group}`);
-    this.end({ ...request, group: groupZero }, { kind: "failed", error: stranger ?? missing });
+    this.end(
+      { ...request, group: groupZero },
+      failed(deny({ context, caller, label: labels[request.kind] }, denial ?? missing)),
+    );
   }
 
-  private take(request: RpcRequest, limits = this.limitsIn(request.group)): void {
-    const problem = requestProblem(request, limits);
-    if (problem?.code === "UPGRADE_NEEDED") return void this.agree(request, limits);
-    if (problem !== null) {
-      this.end(request, { kind: "failed", error: problem });
-      return;
-    }
+  private take(request: RpcRequest): void {
+    const { pipeline, limits } = this.options.context;
+    const problem = frameProblem(request, limits);
+    if (problem !== null) return this.end(request, failed(problem));
     const caller = this.callerOf(request);
-    if (request.kind === "status") return this.tellStatus(request, caller);
-    if (!isForGateway(request)) return this.poll(request, caller);
-    this.options.gateway.submit({ ...request, caller }, (outcome) => {
-      this.end(request, outcome, caller);
-    });
-  }
-
-  /** The first transaction that compares ranges waits until every member is known to read it. */
-  private async agree(request: RpcRequest, limits: FrameLimits): Promise<void> {
-    const { group, body: commands, timeoutMs } = request;
-    const caller = this.callerOf(request);
-    try {
-      await this.options.agreeOnRanges({ caller, group, commands, timeoutMs });
-    } catch (error) {
-      if (!(error instanceof ProaError)) throw error;
-      return this.end(request, { kind: "failed", error }, caller);
-    }
-    this.take(request, { ...limits, comparesRanges: true });
+    const { kind } = request;
+    if (kind === "status") this.sendStatus(request, caller);
+    else if (kind === "watch") this.poll(request, caller);
+    else
+      pipeline.submit({ ...request, kind, caller, label: labels[kind], isRaw: true }, (outcome) =>
+        this.end(request, outcome),
+      );
   }
 
   close(): void {
@@ -174,29 +150,31 @@ class RpcSession implements WebSocketReceiver {
     let caller = this.forwarded.get(proof);
     if (caller === undefined) {
       if (this.forwarded.size >= forwardedMax) this.forwarded.clear();
-      caller = this.options.access.callerOfProof(proof, this.options.caller.from);
+      caller = this.options.context.access.callerOfProof(proof, this.options.caller.from);
       this.forwarded.set(proof, caller);
     }
     return caller;
   }
 
-  private tellStatus(request: RpcRequest, caller: Caller): void {
-    const { node, access, gateway } = this.options;
+  private sendStatus(request: RpcRequest, caller: Caller): void {
+    const { context } = this.options;
+    const { node, access, router } = context;
     access.decide(
       caller,
       (client) => access.problemWithNeed(client, "user"),
       (problem) => {
-        if (problem !== null) return this.end(request, { kind: "failed", error: problem }, caller);
+        if (problem !== null)
+          return this.end(request, failed(deny({ context, caller, label: labels.status }, problem)));
         const { group } = request;
-        const status = node.hosts(group) ? statusJson(node.status(group)) : guestStatus({ node, group }, gateway);
-        const { appliedIndex } = gateway.viewOf(group);
+        const status = spaceStatus({ node, group, router });
+        const { appliedIndex } = router.viewOf(group);
         this.end(request, { kind: "done", body: utf8.encode(JSON.stringify(status)), appliedIndex });
       },
     );
   }
 
   private poll(request: RpcRequest, caller: Caller): void {
-    const { requestId, kind, group, body, timeoutMs } = request;
+    const { requestId, kind, group, body, timeoutMs, hops } = request;
     const query = decodeQuery(body);
     if (query.kind !== "changes") {
       const error = invalidRequest("watch", `the query is a ${query.kind}`);
@@ -211,38 +189,13 @@ class RpcSession implements WebSocketReceiver {
     };
     const poll = { cancel: (): void => undefined };
     this.polls.add(poll);
-    const { node, spaces, gateway, access } = this.options;
-    const space = spaceOf({ node, group });
-    const end = (outcome: ServiceOutcome): void => {
+    const { context } = this.options;
+    const inSpace =
+      group === groupZero ? context : { ...context, group, space: spaceOf({ node: context.node, group }) };
+    poll.cancel = watchChanges(inSpace, { query: kept, timeoutMs, caller, hops, label: labels.watch }, (outcome) => {
       this.polls.delete(poll);
-      this.end({ requestId, kind, group }, outcome, caller);
-    };
-    access.decide(
-      caller,
-      (client) => access.problemWithQuery(client, kept, space),
-      (problem) => {
-        if (!this.polls.has(poll)) return; // the connection was closed meanwhile
-        if (problem !== null) end({ kind: "failed", error: problem });
-        else if (node.hosts(group)) {
-          const { watches } = spaces.contextOf({ name: space, id: group });
-          poll.cancel = watches.poll({ query: kept, timeoutMs, caller }, end);
-        } else
-          pollHost({ node, gateway }, { ...request, query: kept, caller }, (outcome) => {
-            if (this.polls.has(poll)) end(outcome);
-          });
-      },
-    );
-  }
-
-  /** With the level of the cluster, which decides what may be written about it: in the space `default`. */
-  private limitsIn(group: GroupId): FrameLimits {
-    const { level } = this.options.node.view(groupZero);
-    let { known } = this;
-    if (known?.level !== level) {
-      const ofSpaces = { ...this.options.limits, comparesRanges: level >= levelOf.ranges };
-      this.known = known = { level, ofSpaces, ofCluster: { ...ofSpaces, level } };
-    }
-    return group === groupZero ? known.ofCluster : known.ofSpaces;
+      this.end({ requestId, kind, group }, outcome);
+    });
   }
 
   /** Null when the frame is damaged: by then the client has an answer that says so, or is disconnected. */
@@ -267,17 +220,15 @@ class RpcSession implements WebSocketReceiver {
   private end(
     { requestId, kind, group }: Pick<RpcRequest, "requestId" | "kind" | "group">,
     outcome: ServiceOutcome,
-    caller = this.options.caller,
   ): void {
-    if (outcome.kind === "failed") auditRefusal(this.options.access.audit, caller, `frame ${kind}`, outcome.error);
-    this.options.requests.addRpc(kind, statusOf(outcome));
+    this.options.context.requests.addRpc(kind, statusOf(outcome));
     this.respond({ requestId, group }, outcome);
   }
 
   private respond({ requestId, group }: Pick<RpcRequest, "requestId" | "group">, outcome: ServiceOutcome): void {
     if (this.closed || this.isTooSlow()) return;
     const { writer } = this;
-    const { term, leader, revision, appliedIndex } = this.options.gateway.viewOf(group);
+    const { term, leader, revision, appliedIndex } = this.options.context.router.viewOf(group);
     writer.reset();
     writeResponseHeader(writer, { status: statusOf(outcome), requestId, leader, term, revision, appliedIndex });
     switch (outcome.kind) {
@@ -295,7 +246,7 @@ class RpcSession implements WebSocketReceiver {
 
   /** Closes the connection of a client that sends requests and reads no answers: they would fill the memory. */
   private isTooSlow(): boolean {
-    if (this.socket.bufferedBytes <= this.options.limits.unreadBytesMax) return false;
+    if (this.socket.bufferedBytes <= this.options.context.limits.unreadBytesMax) return false;
     this.options.counters.slowClientsClosed++;
     this.drop(1013, "too many answers are unread");
     return true;
@@ -308,43 +259,20 @@ class RpcSession implements WebSocketReceiver {
   }
 }
 
-function isForGateway(request: RpcRequest): request is RpcRequest & { readonly kind: "write" | "read" } {
-  return request.kind === "write" || request.kind === "read";
-}
-
-/** What is wrong with a request, as far as it shows without running it; null if nothing. */
-function requestProblem(request: RpcRequest, limits: FrameLimits): ProaError | null {
-  const { timeoutMs, count, body, kind } = request;
-  if (timeoutMs < 1 || timeoutMs > limits.timeoutMsMax) {
+/** What is wrong with the header of a frame; null if nothing. The pipeline validates reads and writes. */
+function frameProblem({ timeoutMs, count, body, kind }: RpcRequest, limits: ServiceLimits): ProaError | null {
+  if (timeoutMs < 1 || timeoutMs > limits.timeoutMsMax)
     return invalidRequest(kind, `the timeout is ${timeoutMs} ms, not from 1 to ${limits.timeoutMsMax}`);
-  }
-  if (kind === "status")
-    return body.length + count === 0 ? null : invalidRequest("tell the status", "the request has a body");
-  const check = kind === "write" ? validateCommands(body, limits) : validateQueries(body);
+  if (kind === "status" && body.length + count > 0) return invalidRequest("tell the status", "the request has a body");
+  if (kind !== "watch") return null;
+  const check = validateQueries(body);
   if (!check.ok) return new ProaError(check.code, check.message);
   if (check.count !== count) return invalidRequest(kind, `the request announces ${count} and holds ${check.count}`);
-  if (kind === "watch" && count !== 1) return invalidRequest("watch", `the request holds ${count} queries, not one`);
-  if (kind === "read" && count > limits.queriesMax) {
-    return new ProaError(
-      "TOO_LARGE",
-      `Cannot read: the request holds ${count} queries, the limit is ${limits.queriesMax}`,
-    );
-  }
-  return null;
+  return count === 1 ? null : invalidRequest("watch", `the request holds ${count} queries, not one`);
 }
-
-/** A client whose frame holds several requests sends them again one by one after these: the others are served. */
-const invalidCodes: ReadonlySet<string> = new Set([
-  "INVALID_REQUEST",
-  "TOO_LARGE",
-  "REQUEST_REUSED",
-  "FORBIDDEN",
-  "QUOTA_EXCEEDED",
-]);
 
 function statusOf(outcome: ServiceOutcome): RpcStatus {
   if (outcome.kind === "done") return "ok";
-  const { applied, code } = outcome.error;
-  if (applied !== "no") return "unknown";
-  return invalidCodes.has(code) ? "invalid" : "notApplied";
+  if (outcome.error.applied !== "no") return "unknown";
+  return isCausedByContent(outcome.error) ? "invalid" : "notApplied";
 }

@@ -4,9 +4,10 @@ import { jsonBytes } from "../../client/keys/key_text.ts";
 import { ByteReader } from "../../lib/byte_reader.ts";
 import type { ProaError } from "../../lib/errors.ts";
 import type { NodeService } from "../../node/mod.ts";
-import { groupZero } from "../group.ts";
 import { CommandCursor, decodeAs, decodeLease, decodeOnce, decodeTxn, readResult } from "../../wire/mod.ts";
-import type { Caller } from "./caller.ts";
+import { groupZero } from "../group.ts";
+import type { ServiceOutcome, ServiceRequest } from "../request.ts";
+import { type Caller, stranger } from "./caller.ts";
 
 /** Keys that one line names; of more it says how many. */
 const keysMax = 100;
@@ -30,8 +31,15 @@ export function auditRefusal(audit: AuditLog | null, caller: Caller, request: st
   else audit.record("refused", { ...whoOf(caller), ...facts });
 }
 
-/** Says what a write did, which is valid. `results` are null where it failed. */
-export function auditWrite(
+/** Records the denial or the write that a valid request ended with. */
+export function auditRequest(audit: AuditLog, request: ServiceRequest, space: string, outcome: ServiceOutcome): void {
+  const { caller = stranger, label, kind, body } = request;
+  if (outcome.kind === "failed") auditRefusal(audit, caller, label ?? kind, outcome.error);
+  if (kind === "write" && audit.writes)
+    auditWrite(audit, caller, { space, commands: body }, outcome.kind === "done" ? { results: outcome.body } : outcome);
+}
+
+function auditWrite(
   audit: AuditLog,
   caller: Caller,
   { space, commands }: { readonly space: string; readonly commands: Uint8Array },

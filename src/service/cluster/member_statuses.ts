@@ -1,10 +1,9 @@
 /** What every member of the cluster says of itself, for decisions that need all of them. */
 import { isRecord } from "../../lib/json.ts";
 import type { NodeId } from "../../raft/mod.ts";
+import { type Call, remainingMs } from "../call.ts";
 import { groupZero } from "../group.ts";
-import { statusOfPeer } from "../routing/forwarding.ts";
-import { type Exchange, remainingMs } from "../../protocols/rest/request/exchange.ts";
-import { statusJson } from "../../protocols/rest/cluster/status_json.ts";
+import { statusJson } from "./status_json.ts";
 
 export interface MemberStatus {
   readonly id: NodeId;
@@ -16,17 +15,17 @@ export interface MemberStatus {
 const patienceMs = 1000;
 
 /** This node included. Each is asked at its service port, all at once. */
-export function statusOfMembers(exchange: Exchange): Promise<readonly MemberStatus[]> {
-  const { node } = exchange.context;
+export function statusOfMembers(call: Call): Promise<readonly MemberStatus[]> {
+  const { node } = call.context;
   const own = node.status(groupZero);
   const { voters, outgoing, learners } = own.members;
   const ids = [...new Set([...voters, ...outgoing, ...learners])];
-  const timeoutMs = Math.min(patienceMs, remainingMs(exchange) / 2);
+  const timeoutMs = Math.min(patienceMs, remainingMs(call) / 2);
   return Promise.all(
     ids.map(async (id) => {
       if (id === node.id) return { id, status: statusJson(own) };
       const server = node.servers.find((other) => other.id === id);
-      const status = server === undefined ? null : await statusOfPeer(exchange, server, timeoutMs);
+      const status = server === undefined ? null : await call.context.router.http.get(server, "/api/status", timeoutMs);
       return { id, status: isRecord(status) && status["node_id"] === id ? status : null };
     }),
   );

@@ -1,7 +1,7 @@
 /** Why the members of the cluster were not changed, as errors for users. */
 import { ProaError } from "../../lib/errors.ts";
 import type { MembershipOutcome, NodeService } from "../../node/mod.ts";
-import { refusalError } from "../../protocols/rest/request/http_errors.ts";
+import { refusalError } from "../errors.ts";
 
 /** The error for a change that did not end well. */
 export function membershipError(

@@ -7,10 +7,9 @@ import type { Clock, NodeService } from "../../node/mod.ts";
 import type { GroupId, Millis, NodeId, Server } from "../../raft/mod.ts";
 import { decodeError } from "../../wire/mod.ts";
 import type { Access } from "../access/access.ts";
-import type { Gateway } from "../routing/gateway.ts";
-import { guestStatus } from "../../protocols/rest/spaces/guest_status.ts";
+import type { Router } from "../routing/router.ts";
 import type { NamedSpace } from "../spaces/served_spaces.ts";
-import { statusJson } from "../../protocols/rest/cluster/status_json.ts";
+import { spaceStatus } from "./status_json.ts";
 
 /** How long a node may take to answer: it never waits for others. Milliseconds. */
 const answerMs = 1000;
@@ -44,7 +43,7 @@ interface Subject {
 interface SurveyPorts {
   readonly node: NodeService;
   /** Knows what others told of groups that this node does not host. */
-  readonly gateway: Gateway;
+  readonly router: Router;
   readonly clock: Clock;
   /** Lets this node ask the others. */
   readonly access: Access;
@@ -87,10 +86,10 @@ class NodeSurvey {
   }
 
   private replyOf({ id, service }: Server): NodeReply {
-    const { node, clock, gateway } = this.ports;
+    const { node, clock, router } = this.ports;
     const { id: group } = this.space;
     if (id === node.id) {
-      const status = node.hosts(group) ? statusJson(node.status(group)) : guestStatus({ node, group }, gateway);
+      const status = spaceStatus({ node, group, router });
       return { id, service, status, reason: null, age_ms: 0 };
     }
     const { status, reason, at } = this.subjectOf({ id, service });

@@ -2,9 +2,9 @@
 import { ProaError } from "../../lib/errors.ts";
 import type { Clock, NodeService, OpenImage } from "../../node/mod.ts";
 import { SavedSnapshotEncoder } from "../../storage/saved_snapshot.ts";
+import { refusalError } from "../errors.ts";
 import { groupZero, type ServedGroup, spaceOf } from "../group.ts";
 import type { ServiceLimits } from "../limits.ts";
-import { refusalError } from "../../protocols/rest/request/http_errors.ts";
 
 export interface SnapshotStreamsOptions {
   readonly node: NodeService;
@@ -54,6 +54,8 @@ export class SnapshotStreams {
 export class SnapshotStream {
   /** What a client may call the file. */
   readonly fileName: string;
+  /** Runs before each slice. The stream fails with the error that it returns. */
+  guard: () => ProaError | null = () => null;
   private readonly image: OpenImage;
   private readonly encoder: SavedSnapshotEncoder;
   /** Encoded, and not read yet. */
@@ -95,6 +97,11 @@ export class SnapshotStream {
           this.cancelTimeout();
           await nextTurn(this.options.clock);
           if (this.closed) return;
+          const denial = this.guard();
+          if (denial !== null) {
+            this.finish();
+            return controller.error(denial);
+          }
           this.encodeSlice();
           for (const bytes of this.encoded) controller.enqueue(bytes);
           this.encoded = [];

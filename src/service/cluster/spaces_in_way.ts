@@ -7,15 +7,15 @@ import { ProaError } from "../../lib/errors.ts";
 import { sleep } from "../../lib/sleep.ts";
 import type { MembershipRequest, NodeService } from "../../node/mod.ts";
 import type { NodeId } from "../../raft/mod.ts";
+import { type Call, remainingMs } from "../call.ts";
 import { groupZero } from "../group.ts";
-import { type Exchange, remainingMs } from "../../protocols/rest/request/exchange.ts";
 
 /** How often it is looked whether the spaces have followed. Milliseconds. */
 const lookMs = 100;
 
 /** Waits until every space outlives the change; throws MEMBERSHIP_REFUSED where it would not, or does not in time. */
-export async function awaitSpacesBefore(exchange: Exchange, request: MembershipRequest): Promise<void> {
-  const { node } = exchange.context;
+export async function awaitSpacesBefore(call: Call, request: MembershipRequest): Promise<void> {
+  const { node } = call.context;
   const { voters } = node.status(groupZero).members;
   const leaving = leavingBy(request, voters);
   if (leaving.length === 0 || node.spaces.list.length === 0) return;
@@ -25,7 +25,7 @@ export async function awaitSpacesBefore(exchange: Exchange, request: MembershipR
   for (;;) {
     const needy = node.spaces.list.find(({ id }) => node.hosts(id) && !outlives(votersOf(node, id), leaving));
     if (needy === undefined) return;
-    if (remainingMs(exchange) <= lookMs) {
+    if (remainingMs(call) <= lookMs) {
       throw refusal(`the space ${needy.name} has not followed an earlier change yet`, "try again in a moment", false);
     }
     await sleep(lookMs);
@@ -33,12 +33,12 @@ export async function awaitSpacesBefore(exchange: Exchange, request: MembershipR
 }
 
 /** Waits until the nodes that left vote in no space any more, as far as this node sees and the time of the request allows. */
-export async function awaitSpacesAfter(exchange: Exchange, leaving: readonly NodeId[]): Promise<void> {
-  const { node } = exchange.context;
+export async function awaitSpacesAfter(call: Call, leaving: readonly NodeId[]): Promise<void> {
+  const { node } = call.context;
   if (leaving.length === 0 || leaving.includes(node.id)) return;
   const isNeeded = (): boolean =>
     node.spaces.list.some(({ id }) => node.hosts(id) && votersOf(node, id).some((voter) => leaving.includes(voter)));
-  while (isNeeded() && remainingMs(exchange) > 2 * lookMs) await sleep(lookMs);
+  while (isNeeded() && remainingMs(call) > 2 * lookMs) await sleep(lookMs);
 }
 
 function leavingBy(request: MembershipRequest, voters: readonly NodeId[]): readonly NodeId[] {

@@ -1,5 +1,5 @@
 /** The metrics of one replicated space: its leader, its log, its requests, its peers and what it keeps. Each has the label `space`. */
-import { snakeCase } from "../../protocols/rest/cluster/status_json.ts";
+import { snakeCase } from "../cluster/status_json.ts";
 import type { Metric, Readings } from "./metric.ts";
 import type { Sample } from "./sample.ts";
 import { toleratedFailures } from "./tolerated_failures.ts";

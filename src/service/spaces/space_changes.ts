@@ -1,6 +1,7 @@
 /** How the directory of spaces is changed and read: on any node, for a client that may do it. */
 import { ByteWriter } from "../../lib/byte_writer.ts";
 import { invalidRequest, ProaError } from "../../lib/errors.ts";
+import { isSpaceName, spaceNameProblem } from "../../lib/space_name.ts";
 import type { GroupId, NodeId } from "../../raft/mod.ts";
 import {
   type CommandResult,
@@ -13,11 +14,12 @@ import {
   type SpaceChange,
   writeSpaceChange,
 } from "../../wire/mod.ts";
-import { isSpaceName, spaceNameProblem } from "../../lib/space_name.ts";
 import { ownCaller } from "../access/access.ts";
-import { agreeOnLevel } from "../../protocols/rest/cluster/level_routes.ts";
+import { spacesEvent } from "../access/audit_events.ts";
+import { type Call, newestRevision, submit } from "../call.ts";
+import { agreeOnLevel } from "../cluster/level.ts";
 import { groupZero } from "../group.ts";
-import { type Exchange, newestRevision, submit, told } from "../../protocols/rest/request/exchange.ts";
+import { operation } from "../operation.ts";
 
 /** What a client says of a space that is made or changed. */
 export interface SpaceWishes {
@@ -27,14 +29,14 @@ export interface SpaceWishes {
 }
 
 /** Resolves once this node knows the new space; its members found it then. */
-export async function createSpace(exchange: Exchange, name: string, wishes: SpaceWishes): Promise<GroupId> {
+export async function createSpace(call: Call, name: string, wishes: SpaceWishes): Promise<GroupId> {
   const refuse = (why: string, hint?: string): ProaError =>
     invalidRequest(`create the space ${JSON.stringify(name.slice(0, 64))}`, why, hint);
   if (!isSpaceName(name)) throw refuse(spaceNameProblem(name));
-  await agreeOnLevel(exchange, levelOf.spaces);
-  const all = await votersOfDefault(exchange);
-  const voters = checkedVoters(exchange, wishes.voters ?? null, refuse);
-  const result = await change(exchange, name, {
+  await agreeOnLevel(call, levelOf.spaces);
+  const all = await votersOfDefault(call);
+  const voters = checkedVoters(call, wishes.voters ?? null, refuse);
+  const result = await change(call, name, {
     kind: "create",
     name,
     founders: voters ?? all,
@@ -44,13 +46,13 @@ export async function createSpace(exchange: Exchange, name: string, wishes: Spac
   return readSpaceId(result.body ?? new Uint8Array(4));
 }
 
-export async function changeSpace(exchange: Exchange, name: string, wishes: SpaceWishes): Promise<void> {
-  const { id } = await newestSpace(exchange, name, "change");
+export async function changeSpace(call: Call, name: string, wishes: SpaceWishes): Promise<void> {
+  const { id } = await newestSpace(call, name, "change");
   const refuse = (why: string, hint?: string): ProaError => invalidRequest(`change the space ${name}`, why, hint);
-  await newestRevision({ ...exchange, caller: ownCaller }); // with the newest members
+  await newestRevision({ ...call, caller: ownCaller }); // with the newest members
   const { quotaBytes } = wishes;
-  const voters = wishes.voters === undefined ? undefined : checkedVoters(exchange, wishes.voters, refuse);
-  await change(exchange, name, {
+  const voters = wishes.voters === undefined ? undefined : checkedVoters(call, wishes.voters, refuse);
+  await change(call, name, {
     kind: "change",
     id,
     ...(voters !== undefined && { voters }),
@@ -59,13 +61,13 @@ export async function changeSpace(exchange: Exchange, name: string, wishes: Spac
 }
 
 /** Removes the space with all that is in it. */
-export async function removeSpace(exchange: Exchange, name: string): Promise<void> {
-  const { id } = await newestSpace(exchange, name, "remove");
-  await change(exchange, name, { kind: "remove", id });
+export async function removeSpace(call: Call, name: string): Promise<void> {
+  const { id } = await newestSpace(call, name, "remove");
+  await change(call, name, { kind: "remove", id });
 }
 
 /** As new as every change that was acknowledged before. Throws NOT_FOUND, and INVALID_REQUEST for `default`. */
-async function newestSpace(exchange: Exchange, name: string, action: string): Promise<Space> {
+async function newestSpace(call: Call, name: string, action: string): Promise<Space> {
   if (name === defaultSpace) {
     throw invalidRequest(
       `${action} the space ${defaultSpace}`,
@@ -73,8 +75,8 @@ async function newestSpace(exchange: Exchange, name: string, action: string): Pr
       "proa cluster members, proa cluster set",
     );
   }
-  await newestRevision({ ...exchange, caller: ownCaller });
-  const space = exchange.context.node.spaces.named(name);
+  await newestRevision({ ...call, caller: ownCaller });
+  const space = call.context.node.spaces.named(name);
   if (space === null) throw noSuchSpace(name, action);
   return space;
 }
@@ -86,14 +88,14 @@ export function noSuchSpace(name: string, action: string): ProaError {
 }
 
 /** The voters of the cluster, as new as every change that was acknowledged before: they found a space that names none. */
-async function votersOfDefault(exchange: Exchange): Promise<readonly NodeId[]> {
-  await newestRevision({ ...exchange, caller: ownCaller });
-  return exchange.context.node.status(groupZero).members.voters;
+async function votersOfDefault(call: Call): Promise<readonly NodeId[]> {
+  await newestRevision({ ...call, caller: ownCaller });
+  return call.context.node.status(groupZero).members.voters;
 }
 
 /** In ascending order. A node has a space only as a member of the cluster. */
 function checkedVoters(
-  { context }: Exchange,
+  { context }: Call,
   voters: readonly NodeId[] | null,
   refuse: (why: string, hint?: string) => ProaError,
 ): readonly NodeId[] | null {
@@ -107,30 +109,27 @@ function checkedVoters(
   return [...new Set(voters)].sort((a, b) => a - b);
 }
 
-/** Resolves once this node has applied it, too. */
-async function change(exchange: Exchange, name: string, what: SpaceChange): Promise<CommandResult> {
-  const { kind } = what;
-  const { voters, quotaBytes } = kind === "remove" ? {} : what;
-  const facts = {
-    event: "spaces",
-    change: kind,
-    space: name,
-    ...(voters !== undefined && { voters }),
-    ...(quotaBytes !== undefined && { quota_bytes: quotaBytes }),
-  };
-  const writer = new ByteWriter();
-  writeSpaceChange(writer, what);
-  const batch = { kind: "write", consistency: "linearizable", count: 1, body: writer.take() } as const;
-  const result = await told(exchange, facts, () =>
-    submit(exchange, batch, (answer) => {
-      const result = readResult(answer);
-      if (result.status === "spaceRefused") throw problemError(result, name, kind);
-      return { ...result, body: result.body?.slice() };
-    }),
-  );
-  await newestRevision({ ...exchange, caller: ownCaller });
+/** Resolves once this node has applied the change. */
+async function change(call: Call, name: string, what: SpaceChange): Promise<CommandResult> {
+  const result = await writeDirectory(call, { name, what });
+  await newestRevision({ ...call, caller: ownCaller });
   return result;
 }
+
+const writeDirectory = operation<{ readonly name: string; readonly what: SpaceChange }, CommandResult>({
+  action: "change the spaces",
+  need: "root",
+  audit: ({ name, what }) => spacesEvent(name, what),
+  run(call, { name, what }) {
+    const writer = new ByteWriter();
+    writeSpaceChange(writer, what);
+    return submit(call, { kind: "write", consistency: "linearizable", count: 1, body: writer.take() }, (response) => {
+      const result = readResult(response);
+      if (result.status === "spaceRefused") throw problemError(result, name, what.kind);
+      return { ...result, body: result.body?.slice() };
+    });
+  },
+});
 
 function problemError({ body }: CommandResult, name: string, action: SpaceChange["kind"]): ProaError {
   const problem = readSpaceProblem(body ?? new Uint8Array(0));

@@ -6,15 +6,19 @@ import { ByteWriter } from "../../lib/byte_writer.ts";
 import { Deadlines } from "../../lib/deadlines.ts";
 import { ProaError } from "../../lib/errors.ts";
 import type { Clock, NodeService, RefusalReason } from "../../node/mod.ts";
-import { readChangesSummary, writeChanges } from "../../wire/mod.ts";
-import type { ChangesPlace, ChangesQuery, ChangesSummary } from "../../wire/mod.ts";
 import type { GroupId } from "../../raft/mod.ts";
-import type { ServiceOutcome } from "../routing/gateway.ts";
+import {
+  type ChangesPlace,
+  type ChangesQuery,
+  type ChangesSummary,
+  readChangesSummary,
+  writeChanges,
+} from "../../wire/mod.ts";
 import type { Access } from "../access/access.ts";
 import type { Caller } from "../access/caller.ts";
-import { nodeTimeoutMs } from "../limits.ts";
-import type { ServiceLimits } from "../limits.ts";
-import { refusalError } from "../../protocols/rest/request/http_errors.ts";
+import { refusalError } from "../errors.ts";
+import { nodeTimeoutMs, type ServiceLimits } from "../limits.ts";
+import type { ServiceOutcome } from "../request.ts";
 
 export interface WatchesOptions {
   readonly node: NodeService;

@@ -1,16 +1,24 @@
 /** `/v1/users` and `/v1/roles`: who there is, and who may do what (docs/operating/users.md). */
 import { z } from "zod";
-import type { ServerResponse } from "../../../net/http/response.ts";
 import { rootRole } from "../../../auth/rules.ts";
 import { utf8Text } from "../../../client/keys/key_text.ts";
 import { ProaError } from "../../../lib/errors.ts";
+import type { ServerResponse } from "../../../net/http/response.ts";
+import { rangeBody, rightBody, rightOf, roleJson, userJson } from "../../../service/access/rules_json.ts";
+import {
+  changeRules,
+  checkedName,
+  digestOfPassword,
+  newestRules,
+  readPolicy,
+  readRole,
+  readUser,
+} from "../../../service/access/users.ts";
+import { authorize } from "../../../service/call.ts";
 import type { RulesChange } from "../../../wire/mod.ts";
 import type { Exchange, Handler } from "../request/exchange.ts";
-import { ensureAllowed } from "../request/exchange.ts";
 import { jsonResponse } from "../request/responses.ts";
 import { decodedBytes, parseQuery } from "../request/target.ts";
-import { changeRules, checkedName, digestOfPassword, newestRules } from "../../../service/access/rules_changes.ts";
-import { rangeBody, rightBody, rightOf, roleJson, userJson } from "./rules_json.ts";
 import { bodyOf } from "./sign_in_routes.ts";
 
 const names = z.array(z.string()).max(100);
@@ -36,7 +44,7 @@ export const isRolePath = (path: string): boolean => path.startsWith(rolesPath);
 
 export const getUsers: Handler = async (exchange) => {
   parseQuery(exchange.target.query, []);
-  const { users } = await newestRules(exchange);
+  const { users } = await readPolicy(exchange);
   return jsonResponse(exchange.context, { status: 200 }, { users: [...users.values()].map(userJson) });
 };
 
@@ -54,8 +62,9 @@ export const postUsers: Handler = async (exchange) => {
 export const getUser: Handler = async (exchange) => {
   parseQuery(exchange.target.query, []);
   const name = nameIn(exchange, usersPath);
-  await ownOrRoot(exchange, name);
-  return answerUser(exchange, name);
+  const user = await readUser(exchange, name);
+  if (user === null) throw notFound("user", name);
+  return jsonResponse(exchange.context, { status: 200 }, userJson(user));
 };
 
 /** Any user may change its own password; all else needs the role root. */
@@ -71,7 +80,7 @@ export const patchUser: Handler = async (exchange) => {
     action: "change the user",
     example,
   });
-  await ownOrRoot(exchange, grant.length + revoke.length === 0 ? name : null);
+  if (exchange.caller.user !== name) await authorize(exchange, "root"); // before the costly digest is computed
   const changes: RulesChange[] = [
     ...revoke.map((role): RulesChange => ({ kind: "takeRole", name, role })),
     ...grant.map((role): RulesChange => ({ kind: "giveRole", name, role })),
@@ -90,8 +99,8 @@ export const deleteUser: Handler = async (exchange) => {
 
 export const getRoles: Handler = async (exchange) => {
   parseQuery(exchange.target.query, []);
-  const rules = await newestRules(exchange);
-  const roles = [rootRole, ...rules.roles.keys()].map((name) => roleJson(rules, name));
+  const rules = await readPolicy(exchange);
+  const roles = [rootRole, ...rules.roles.keys()].map((name) => roleJson(name, rules.roles.get(name) ?? []));
   return jsonResponse(exchange.context, { status: 200 }, { roles });
 };
 
@@ -109,9 +118,7 @@ export const postRoles: Handler = async (exchange) => {
 export const getRole: Handler = async (exchange) => {
   parseQuery(exchange.target.query, []);
   const name = nameIn(exchange, rolesPath);
-  const { access } = exchange.context;
-  const own = access.rules.users.get(exchange.caller.user ?? "")?.roles ?? [];
-  await ownOrRoot(exchange, own.includes(name) ? exchange.caller.user : null);
+
   return answerRole(exchange, name);
 };
 
@@ -145,13 +152,6 @@ async function findSpaces(
   for (const { space } of rights) if (space !== undefined) await context.spaces.find(space);
 }
 
-/** Lets pass the user of this name, and those with the role root. */
-async function ownOrRoot(exchange: Exchange, name: string | null): Promise<void> {
-  const { caller, context } = exchange;
-  if (name !== null && caller.user === name) return;
-  await ensureAllowed(exchange, (client) => context.access.problemWithNeed(client, "root"));
-}
-
 async function answerUser(exchange: Exchange, name: string): Promise<ServerResponse> {
   const user = (await newestRules(exchange)).users.get(name);
   if (user === undefined) throw notFound("user", name);
@@ -159,9 +159,9 @@ async function answerUser(exchange: Exchange, name: string): Promise<ServerRespo
 }
 
 async function answerRole(exchange: Exchange, name: string): Promise<ServerResponse> {
-  const role = roleJson(await newestRules(exchange), name);
-  if (role === null) throw notFound("role", name);
-  return jsonResponse(exchange.context, { status: 200 }, role);
+  const rights = await readRole(exchange, name);
+  if (rights === null) throw notFound("role", name);
+  return jsonResponse(exchange.context, { status: 200 }, roleJson(name, rights));
 }
 
 function notFound(what: "user" | "role", name: string): ProaError {

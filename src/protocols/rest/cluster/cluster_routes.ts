@@ -1,24 +1,19 @@
 /** The routes about the node and its cluster: status, health, leadership. */
 import { z } from "zod";
-import type { ServerResponse } from "../../../net/http/response.ts";
 import { invalidRequest, ProaError } from "../../../lib/errors.ts";
-import type { TransferOutcome } from "../../../node/mod.ts";
-import type { NodeId } from "../../../raft/mod.ts";
+import { transferLeadership } from "../../../service/cluster/leadership.ts";
+import { spaceStatus } from "../../../service/cluster/status_json.ts";
+import { hasLeft, otherEndpoints } from "../../../service/errors.ts";
 import { groupZero } from "../../../service/group.ts";
-import { forwardToLeader } from "../../../service/routing/forwarding.ts";
-import { nodeTimeoutMs } from "../../../service/limits.ts";
-import { jsonOfBody } from "../request/body.ts";
-import { remainingMs, told } from "../request/exchange.ts";
+import { jsonOfBody } from "../../../service/request_bodies.ts";
 import type { Exchange, Handler } from "../request/exchange.ts";
-import { hasLeft, otherEndpoints, otherLeaderError, transferError } from "../request/http_errors.ts";
 import { jsonResponse } from "../request/responses.ts";
 import { parseQuery } from "../request/target.ts";
-import { statusJson } from "./status_json.ts";
 
 /** `GET /api/status`. Never waits. */
 export const getStatus: Handler = ({ context, target }) => {
   parseQuery(target.query, []);
-  return jsonResponse(context, { status: 200 }, statusJson(context.node.status(context.group)));
+  return jsonResponse(context, { status: 200 }, spaceStatus(context));
 };
 
 /** `GET /livez`. */
@@ -39,9 +34,9 @@ export const getReady: Handler = ({ context }) => {
   return jsonResponse(context, answer, { ok: false, reasons, ...elsewhere });
 };
 
-function unreadyReasons({ node, group, gateway }: Exchange["context"]): string[] {
+function unreadyReasons({ node, group, router }: Exchange["context"]): string[] {
   const { ready, leader, removed } = node.view(group);
-  if (gateway.isStopping) return ["this node is stopping"];
+  if (router.isStopping) return ["this node is stopping"];
   if (removed) return [hasLeft];
   if (ready) return [];
   return [
@@ -50,7 +45,6 @@ function unreadyReasons({ node, group, gateway }: Exchange["context"]): string[]
 }
 
 const action = "transfer leadership";
-const showLeader = "proa leader show";
 
 /** The body of `POST /v1/leader/transfer`. */
 export const transferBody = z.strictObject({ to: z.int().positive().optional() });
@@ -66,36 +60,8 @@ export const postTransfer: Handler = async (exchange) => {
     deadline,
   });
   const to = parseTransfer(bytes).to ?? null;
-  return told(exchange, { event: "transfer", to }, () => transferTo(exchange, to, bytes));
+  return jsonResponse(context, { status: 200 }, await transferLeadership(exchange, to));
 };
-
-async function transferTo(exchange: Exchange, to: NodeId | null, bytes: Uint8Array): Promise<ServerResponse> {
-  const { context } = exchange;
-  const termBefore = context.node.view(context.group).term;
-  const startedAt = context.clock.now();
-  const outcome = await transferAndSee(exchange, to);
-  if (outcome.kind === "notApplied" && outcome.reason === "notLeader") {
-    const forwarded = await forwardToLeader(exchange, outcome.leader, {
-      path: "/v1/leader/transfer",
-      body: bytes,
-      action,
-    });
-    if (forwarded !== null) return forwarded;
-  }
-  if (outcome.kind !== "transferred") throw transferError(outcome, context.node, to);
-  if (to !== null && outcome.leader !== to) throw otherLeaderError(outcome.leader, to);
-  return jsonResponse(
-    context,
-    { status: 200 },
-    {
-      from: context.node.id,
-      to: outcome.leader,
-      term_before: termBefore,
-      term: outcome.term,
-      elapsed_ms: Math.round(context.clock.now() - startedAt),
-    },
-  );
-}
 
 function parseTransfer(bytes: Uint8Array): z.infer<typeof transferBody> {
   const value = bytes.length === 0 ? {} : jsonOfBody(bytes, { action: "transfer leadership", what: "the body" });
@@ -114,55 +80,4 @@ function badBody(problem: string): ProaError {
     `the body is invalid: ${problem}`,
     'send {"to":2}, or {} for the most caught-up node',
   );
-}
-
-/** Where a transfer took so long that there is no leader for now, the next election shows how it ended. */
-async function transferAndSee(exchange: Exchange, to: NodeId | null): Promise<TransferOutcome> {
-  const { node, group } = exchange.context;
-  const { term } = node.view(group);
-  const outcome = await transfer(exchange, to);
-  if (outcome.kind !== "timedOut" || outcome.leader !== null) return outcome;
-  const next = await nextLeader(exchange);
-  if (next === null || next.leader === node.id || next.term === term)
-    return { ...outcome, leader: next?.leader ?? null };
-  return { kind: "transferred", ...next };
-}
-
-/** The next leader, as soon as it is known; null when the client's time ends first. */
-function nextLeader(exchange: Exchange): Promise<{ readonly leader: NodeId; readonly term: number } | null> {
-  const { clock, node, group } = exchange.context;
-  return new Promise((resolve) => {
-    const look = (): void => {
-      const { leader, term } = node.view(group);
-      if (leader !== null) end({ leader, term });
-    };
-    const stopListening = node.onChange(look);
-    const cancel = clock.at(clock.now() + nodeTimeoutMs(remainingMs(exchange)), () => {
-      end(null);
-    });
-    const end = (found: { readonly leader: NodeId; readonly term: number } | null): void => {
-      stopListening();
-      cancel();
-      resolve(found);
-    };
-    look();
-  });
-}
-
-function transfer(exchange: Exchange, to: NodeId | null): Promise<TransferOutcome> {
-  const { clock, node, group } = exchange.context;
-  const timeoutMs = remainingMs(exchange);
-  return new Promise((resolve, reject) => {
-    const cancel = clock.at(clock.now() + nodeTimeoutMs(timeoutMs), () => {
-      reject(
-        new ProaError("OUTCOME_UNKNOWN", `Cannot confirm the transfer: it was not done within ${timeoutMs} ms`, {
-          hint: showLeader,
-        }),
-      );
-    });
-    node.transferLeader(group, to, (outcome) => {
-      cancel();
-      resolve(outcome);
-    });
-  });
 }

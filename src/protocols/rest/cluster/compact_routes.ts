@@ -1,12 +1,9 @@
-/** `POST /v1/compact`: forgets old versions before the settings of the history do. Nobody but the leader can tell whether a revision exists yet. */
+/** `POST /v1/compact`: discards old versions before the history settings would. */
 import { z } from "zod";
-import { ByteWriter } from "../../../lib/byte_writer.ts";
-import { invalidRequest, ProaError } from "../../../lib/errors.ts";
-import { readHistoryAnswer, readResult, writeCompact, writeHistory } from "../../../wire/mod.ts";
-import { forwardToLeader } from "../../../service/routing/forwarding.ts";
-import { jsonOfBody } from "../request/body.ts";
-import { type Exchange, type Handler, submit, submitHere } from "../request/exchange.ts";
-import { refusalError } from "../request/http_errors.ts";
+import { invalidRequest } from "../../../lib/errors.ts";
+import { compactHistory } from "../../../service/keys/compaction.ts";
+import { jsonOfBody } from "../../../service/request_bodies.ts";
+import type { Handler } from "../request/exchange.ts";
 import { jsonResponse } from "../request/responses.ts";
 import { parseQuery } from "../request/target.ts";
 
@@ -22,40 +19,5 @@ export const postCompact: Handler = async (exchange) => {
   const body = await context.bodies.receive(request, { action, what: "the body", bytesMax, deadline });
   const parsed = compactBody.safeParse(jsonOfBody(body, { action, what: "the body" }));
   if (!parsed.success) throw invalidRequest(action, "the body does not name a revision", 'send {"revision":42}');
-  const { leader, role } = context.node.view(context.group);
-  if (role !== "leader") {
-    const forwarded = await forwardToLeader(exchange, leader, { path: "/v1/compact", body, action });
-    if (forwarded !== null) return forwarded;
-    throw refusalError("write", { reason: leader === null ? "noLeader" : "notLeader", leader }, context.node);
-  }
-  const revision = await compact(exchange, parsed.data.revision);
-  return jsonResponse(context, { status: 200 }, { revision, compacted_revision: parsed.data.revision });
+  return jsonResponse(context, { status: 200 }, await compactHistory(exchange, parsed.data.revision));
 };
-
-/** Returns the revision of the store. Throws FUTURE_REVISION, and COMPACTED where that was done before. */
-async function compact(exchange: Exchange, wanted: number): Promise<number> {
-  const { revision, compactedRevision } = await bounds(exchange);
-  if (wanted > revision)
-    throw new ProaError(
-      "FUTURE_REVISION",
-      `Cannot compact at revision ${wanted}: the store is at revision ${revision}`,
-    );
-  if (wanted <= compactedRevision)
-    throw new ProaError("COMPACTED", `Cannot compact at revision ${wanted}: that was done before`, {
-      revision: compactedRevision,
-    });
-  const writer = new ByteWriter(16);
-  writeCompact(writer, wanted);
-  await submitHere(exchange, writer.peek(), readResult);
-  return revision;
-}
-
-/** As this node has them, which leads: what it has acknowledged it has applied. */
-async function bounds(exchange: Exchange): Promise<{ readonly revision: number; readonly compactedRevision: number }> {
-  const writer = new ByteWriter(32);
-  writeHistory(writer, { key: Uint8Array.of(0), below: null, limit: 1 });
-  return submit(exchange, { kind: "read", consistency: "stale", count: 1, body: writer.peek() }, (answer) => {
-    const { revision, compactedRevision } = readHistoryAnswer(answer);
-    return { revision, compactedRevision };
-  });
-}

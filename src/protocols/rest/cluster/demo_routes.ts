@@ -1,7 +1,8 @@
 /** `/v1/demo`: kills, starts and breaks the nodes of a demo, as `proa demo` does. Only nodes of a demo have the route. */
 import { z } from "zod";
 import { invalidRequest, ProaError } from "../../../lib/errors.ts";
-import { jsonOfBody } from "../request/body.ts";
+import { deny } from "../../../service/call.ts";
+import { jsonOfBody } from "../../../service/request_bodies.ts";
 import { type Exchange, forRoot, type Handler, type Route } from "../request/exchange.ts";
 import { jsonResponse } from "../request/responses.ts";
 import { parseQuery } from "../request/target.ts";
@@ -57,10 +58,14 @@ export function demoRoute(orders: DemoOrders): Route {
   };
 }
 
-function check({ request, target }: Exchange, orders: DemoOrders): void {
+function check(exchange: Exchange, orders: DemoOrders): void {
+  const { request, target } = exchange;
   parseQuery(target.query, []);
   if (orders.isSecret(request.headers.get("x-proa-secret") ?? "")) return;
-  throw new ProaError("FORBIDDEN", "Cannot take orders for the demo: X-Proa-Secret is missing or wrong", {
-    hint: "proa ui opens the dashboard with it",
-  });
+  throw deny(
+    exchange,
+    new ProaError("FORBIDDEN", "Cannot take orders for the demo: X-Proa-Secret is missing or wrong", {
+      hint: "proa ui opens the dashboard with it",
+    }),
+  );
 }

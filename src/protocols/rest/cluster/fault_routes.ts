@@ -1,6 +1,7 @@
 /** `/v1/faults`: orders to break the links of this node. Only a node that was started with `--allow-faults` has the route. */
-import type { ServerResponse } from "../../../net/http/response.ts";
 import { ProaError } from "../../../lib/errors.ts";
+import type { ServerResponse } from "../../../net/http/response.ts";
+import { deny } from "../../../service/call.ts";
 import { type Exchange, forRoot, type Handler, type Route } from "../request/exchange.ts";
 import { jsonResponse } from "../request/responses.ts";
 import { parseQuery } from "../request/target.ts";
@@ -37,10 +38,14 @@ export function faultRoute(orders: FaultOrders): Route {
   };
 }
 
-function check({ request, target }: Exchange, orders: FaultOrders): void {
+function check(exchange: Exchange, orders: FaultOrders): void {
+  const { request, target } = exchange;
   parseQuery(target.query, []);
   if (orders.isSecret(request.headers.get("x-proa-secret") ?? "")) return;
-  throw new ProaError("FORBIDDEN", "Cannot break links: X-Proa-Secret is missing or wrong", {
-    hint: "it is in the file secret of the directory that --allow-faults names",
-  });
+  throw deny(
+    exchange,
+    new ProaError("FORBIDDEN", "Cannot break links: X-Proa-Secret is missing or wrong", {
+      hint: "it is in the file secret of the directory that --allow-faults names",
+    }),
+  );
 }

@@ -1,17 +1,10 @@
 /** `GET` and `PATCH /v1/settings`: the settings that hold for the whole cluster (docs/reference/http.md). */
-import { ByteWriter } from "../../../lib/byte_writer.ts";
 import { invalidRequestTo } from "../../../lib/errors.ts";
 import { isRecord } from "../../../lib/json.ts";
-import {
-  readResult,
-  readSettingsAnswer,
-  settingNames,
-  type Settings,
-  writeSet,
-  writeSettingsQuery,
-} from "../../../wire/mod.ts";
-import { jsonOfBody } from "../request/body.ts";
-import { type Exchange, type Handler, submit, told } from "../request/exchange.ts";
+import { changeSettings, readSettings } from "../../../service/cluster/settings.ts";
+import { jsonOfBody } from "../../../service/request_bodies.ts";
+import { settingNames, type Settings } from "../../../wire/mod.ts";
+import type { Handler } from "../request/exchange.ts";
 import { jsonResponse } from "../request/responses.ts";
 import { parseQuery } from "../request/target.ts";
 
@@ -30,19 +23,9 @@ export const patchSettings: Handler = async (exchange) => {
   parseQuery(exchange.target.query, []);
   const wanted = { action: "change settings", what: "the body", bytesMax: bodyBytesMax, deadline };
   const settings = settingsOf(jsonOfBody(await context.bodies.receive(request, wanted), wanted));
-  const writer = new ByteWriter();
-  writeSet(writer, settings);
-  const batch = { kind: "write", consistency: "linearizable", count: 1, body: writer.peek() } as const;
-  await told(exchange, { event: "settings", settings }, () => submit(exchange, batch, readResult));
+  await changeSettings(exchange, settings);
   return jsonResponse(context, { status: 200 }, await readSettings(exchange));
 };
-
-function readSettings(exchange: Exchange): Promise<Settings> {
-  const writer = new ByteWriter(8);
-  writeSettingsQuery(writer);
-  const batch = { kind: "read", consistency: "linearizable", count: 1, body: writer.peek() } as const;
-  return submit(exchange, batch, readSettingsAnswer);
-}
 
 function settingsOf(body: unknown): Partial<Settings> {
   if (!isRecord(body)) throw invalid("the body is not a JSON object");

@@ -1,6 +1,7 @@
 /** `GET /v1/snapshot`: the whole store as one file, while the node goes on serving. */
 import { ServerResponse } from "../../../net/http/response.ts";
-import { type Handler, newestRevision } from "../request/exchange.ts";
+import { openSnapshot } from "../../../service/cluster/snapshots.ts";
+import type { Handler } from "../request/exchange.ts";
 import { streamed, viewHeaders } from "../request/responses.ts";
 import { choiceParameter, parseQuery } from "../request/target.ts";
 
@@ -8,9 +9,9 @@ export const getSnapshot: Handler = async (exchange) => {
   const { context, request, target } = exchange;
   const query = parseQuery(target.query, ["consistency"]);
   const consistency = choiceParameter(query, "consistency", ["linearizable", "stale"]) ?? "linearizable";
-  if (consistency === "linearizable") await newestRevision(exchange); // so that it holds every write that was acknowledged before
+
   const isHead = request.method === "HEAD";
-  const snapshot = await context.snapshots.open(context.group);
+  const snapshot = await openSnapshot(exchange, consistency);
   const headers = {
     ...viewHeaders(context),
     "content-type": "application/octet-stream",

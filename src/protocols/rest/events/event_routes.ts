@@ -1,12 +1,13 @@
 /** `GET /v1/events`: what this node does, as server-sent events. */
 import { type EventKind, kindNames, kindsNamed } from "../../../events/mod.ts";
-import { ServerResponse } from "../../../net/http/response.ts";
 import { invalidRequestTo } from "../../../lib/errors.ts";
 import { nearest } from "../../../lib/suggestion.ts";
+import { ServerResponse } from "../../../net/http/response.ts";
+import { streamGuard } from "../../../service/call.ts";
+import type { EventId } from "../../../service/cluster/event_streams.ts";
 import type { Handler } from "../request/exchange.ts";
 import { streamed, viewHeaders } from "../request/responses.ts";
 import { choiceParameter, integerParameter, parseQuery } from "../request/target.ts";
-import type { EventId } from "./event_streams.ts";
 
 const example = "for example /v1/events?kinds=election,committed";
 const invalid = invalidRequestTo("follow events", example);
@@ -14,17 +15,20 @@ const invalid = invalidRequestTo("follow events", example);
 /** More than a node keeps. */
 const lastMax = 1_000_000;
 
-export const getEvents: Handler = ({ context, request, target }) => {
+export const getEvents: Handler = (exchange) => {
+  const { context, request, target } = exchange;
   const query = parseQuery(target.query, ["kinds", "last", "follow"]);
   const wish = {
     kinds: wantedKinds(query.get("kinds")),
     seen: seenBefore(request.headers.get("last-event-id")),
     last: integerParameter(query, "last", lastMax),
     follows: choiceParameter(query, "follow", ["true", "false"]) !== "false",
+    guard: streamGuard(exchange, "user"),
   };
   const headers = {
     ...viewHeaders(context),
     "content-type": "text/event-stream",
+    "x-accel-buffering": "no",
     "cache-control": "no-store",
     ...streamed,
   };

@@ -1,13 +1,12 @@
 /** `POST /v1/batch`: many operations in one request, in their order, each with a result of its own. */
-import { batchOperation, resultJson } from "../../../client/keys/batch_operations.ts";
-import type { BatchResult } from "../../../client/keys/batch_operations.ts";
+import { batchOperation, type BatchResult, resultJson } from "../../../client/keys/batch_operations.ts";
 import type { Operation } from "../../../client/operation.ts";
 import { runsOf } from "../../../client/rpc/runs.ts";
 import { ByteWriter } from "../../../lib/byte_writer.ts";
 import { invalidRequestTo, ProaError } from "../../../lib/errors.ts";
 import { isRecord } from "../../../lib/json.ts";
-import { jsonOfBody } from "../request/body.ts";
-import { submit } from "../request/exchange.ts";
+import { submit } from "../../../service/call.ts";
+import { jsonOfBody } from "../../../service/request_bodies.ts";
 import type { Exchange, Handler } from "../request/exchange.ts";
 import { jsonResponse } from "../request/responses.ts";
 import { parseQuery } from "../request/target.ts";

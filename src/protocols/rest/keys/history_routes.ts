@@ -2,8 +2,9 @@
 import { jsonBytes } from "../../../client/keys/key_text.ts";
 import { ByteWriter } from "../../../lib/byte_writer.ts";
 import { invalidRequest } from "../../../lib/errors.ts";
+import { submit } from "../../../service/call.ts";
 import { type HistoryAnswer, type KeyState, readHistoryAnswer, writeHistory } from "../../../wire/mod.ts";
-import { type Handler, submit } from "../request/exchange.ts";
+import type { Handler } from "../request/exchange.ts";
 import { jsonResponse } from "../request/responses.ts";
 import { bytesParameter, choiceParameter, integerParameter, parseQuery, revisionParameter } from "../request/target.ts";
 

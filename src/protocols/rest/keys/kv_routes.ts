@@ -1,9 +1,12 @@
 /** The routes under /v1/kv: one key, or a range of keys, as HTTP has it (docs/reference/http.md). */
-import type { ServerResponse } from "../../../net/http/response.ts";
 import { ByteWriter } from "../../../lib/byte_writer.ts";
 import { invalidRequest, ProaError } from "../../../lib/errors.ts";
 import { prefixEnd } from "../../../lib/key_order.ts";
+import type { ServerResponse } from "../../../net/http/response.ts";
+import { type Batch, submit } from "../../../service/call.ts";
 import {
+  type CommandResult,
+  type KeyRange,
   leaseError,
   readGetAnswer,
   readGranted,
@@ -13,9 +16,7 @@ import {
   writeGetAt,
   writeRange,
 } from "../../../wire/mod.ts";
-import type { CommandResult, KeyRange } from "../../../wire/mod.ts";
-import { submit } from "../request/exchange.ts";
-import type { Batch, Exchange, Handler } from "../request/exchange.ts";
+import type { Exchange, Handler } from "../request/exchange.ts";
 import { bytesResponse, emptyResponse, jsonResponse } from "../request/responses.ts";
 import {
   bytesParameter,
@@ -24,9 +25,9 @@ import {
   integerParameter,
   isFoldable,
   parseQuery,
+  type Query,
   revisionParameter,
 } from "../request/target.ts";
-import type { Query } from "../request/target.ts";
 import { conditionOf, writeKey } from "./conditional_write.ts";
 import { isNamed, readConditions, tagOfRevision } from "./conditions.ts";
 import { rangePage } from "./kv_json.ts";

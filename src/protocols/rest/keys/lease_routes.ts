@@ -1,11 +1,13 @@
 /** The routes under /v1/leases (docs/reference/http.md). A lease is a time after which the keys that are attached to it are deleted. */
-import type { ServerResponse } from "../../../net/http/response.ts";
 import { jsonBytes, percentEncode } from "../../../client/keys/key_text.ts";
 import { ByteWriter } from "../../../lib/byte_writer.ts";
 import { durationMs } from "../../../lib/duration.ts";
 import { invalidRequest, invalidRequestTo } from "../../../lib/errors.ts";
 import { isRecord } from "../../../lib/json.ts";
 import { successor } from "../../../lib/key_order.ts";
+import type { ServerResponse } from "../../../net/http/response.ts";
+import { submit } from "../../../service/call.ts";
+import { jsonOfBody } from "../../../service/request_bodies.ts";
 import {
   type CommandResult,
   type LeaseAnswer,
@@ -22,8 +24,7 @@ import {
   writeLeaseQuery,
   writeLeasesQuery,
 } from "../../../wire/mod.ts";
-import { jsonOfBody } from "../request/body.ts";
-import { type Exchange, type Handler, submit } from "../request/exchange.ts";
+import type { Exchange, Handler } from "../request/exchange.ts";
 import { jsonResponse } from "../request/responses.ts";
 import { bytesParameter, integerParameter, parseQuery } from "../request/target.ts";
 import { submitCommand } from "./once.ts";

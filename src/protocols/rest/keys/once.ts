@@ -2,6 +2,7 @@
 import { ByteReader } from "../../../lib/byte_reader.ts";
 import { ByteWriter } from "../../../lib/byte_writer.ts";
 import { invalidRequest, ProaError } from "../../../lib/errors.ts";
+import { submit } from "../../../service/call.ts";
 import {
   type CommandResult,
   fingerprinted,
@@ -11,7 +12,7 @@ import {
   type RequestId,
   writeOnce,
 } from "../../../wire/mod.ts";
-import { type Exchange, type RequestHeaders, submit } from "../request/exchange.ts";
+import type { Exchange, RequestHeaders } from "../request/exchange.ts";
 
 /** Sends one command; the result is the caller's. Rejects as `submit` does, and with REQUEST_EXPIRED. */
 export async function submitCommand(exchange: Exchange, command: Uint8Array): Promise<CommandResult> {

@@ -1,14 +1,12 @@
 /** `POST /v1/txn`: comparisons, and one of two lists of operations in one revision (docs/reference/http.md). */
 import { assert } from "../../../lib/assert.ts";
 import { ByteWriter } from "../../../lib/byte_writer.ts";
-import { ProaError } from "../../../lib/errors.ts";
-import { comparesRanges, leaseError, validateCommands, writeTxn } from "../../../wire/mod.ts";
-import { jsonOfBody } from "../request/body.ts";
-import { type Handler, remainingMs } from "../request/exchange.ts";
+import { jsonOfBody } from "../../../service/request_bodies.ts";
+import { leaseError, writeTxn } from "../../../wire/mod.ts";
+import type { Handler } from "../request/exchange.ts";
 import { jsonResponse } from "../request/responses.ts";
 import { parseQuery } from "../request/target.ts";
 import { submitCommand } from "./once.ts";
-import { agreeOnRanges } from "../../../service/keys/range_comparisons.ts";
 import { txnOfJson, txnResultJson } from "./txn_json.ts";
 
 export const postTxn: Handler = async (exchange) => {
@@ -20,11 +18,7 @@ export const postTxn: Handler = async (exchange) => {
   const writer = new ByteWriter();
   writeTxn(writer, txn);
   const commands = writer.peek();
-  const check = validateCommands(commands, { ...context.limits, comparesRanges: true });
-  if (!check.ok) throw new ProaError(check.code, check.message);
-  const { caller } = exchange;
-  if (comparesRanges(txn))
-    await agreeOnRanges(context, { caller, group: context.group, commands, timeoutMs: remainingMs(exchange) });
+
   const result = await submitCommand(exchange, commands);
   const error = leaseError("run the transaction", result);
   if (error !== null) throw error;

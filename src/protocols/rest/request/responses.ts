@@ -1,19 +1,24 @@
 /** Answers: what all of them carry, and the forms that they have. */
-import { ServerResponse } from "../../../net/http/response.ts";
 import type { ProaError } from "../../../lib/errors.ts";
+import { ServerResponse } from "../../../net/http/response.ts";
 import type { ServedGroup } from "../../../service/group.ts";
+import type { Router } from "../../../service/routing/router.ts";
 import { statusOf } from "./http_errors.ts";
 
 export type ResponseHeaders = Readonly<Record<string, string>>;
+
+/** The node that responds, and the space that the response is about. */
+type Responder = ServedGroup & { readonly router?: Router };
 
 /** For an answer whose end is not known when it begins. */
 export const streamed: ResponseHeaders = { "transfer-encoding": "chunked" };
 
 /** The node's view of a space, as every answer carries it. */
-export function viewHeaders({ node, group }: ServedGroup): ResponseHeaders {
+export function viewHeaders({ node, group, router }: Responder): ResponseHeaders {
   const name = { "x-proa-node": String(node.id) };
-  if (!node.hosts(group)) return name;
-  const { term, leader, revision, appliedIndex } = node.view(group);
+  const view = node.hosts(group) ? node.view(group) : router?.viewOf(group);
+  if (view === undefined) return name;
+  const { term, leader, revision, appliedIndex } = view;
   return {
     ...name,
     "x-proa-term": String(term),
@@ -28,7 +33,7 @@ export interface Answer {
   readonly headers?: ResponseHeaders;
 }
 
-export function jsonResponse(from: ServedGroup, answer: Answer, value: unknown): ServerResponse {
+export function jsonResponse(from: Responder, answer: Answer, value: unknown): ServerResponse {
   const body = `${JSON.stringify(value)}\n`;
   return new ServerResponse(body, {
     status: answer.status,
@@ -36,7 +41,7 @@ export function jsonResponse(from: ServedGroup, answer: Answer, value: unknown):
   });
 }
 
-export function bytesResponse(from: ServedGroup, answer: Answer, value: Uint8Array<ArrayBuffer>): ServerResponse {
+export function bytesResponse(from: Responder, answer: Answer, value: Uint8Array<ArrayBuffer>): ServerResponse {
   return new ServerResponse(value, {
     status: answer.status,
     headers: { ...viewHeaders(from), "content-type": "application/octet-stream", ...answer.headers },
@@ -44,13 +49,13 @@ export function bytesResponse(from: ServedGroup, answer: Answer, value: Uint8Arr
 }
 
 /** For an answer that is all said in its headers. */
-export function emptyResponse(from: ServedGroup, { status, headers }: Answer): ServerResponse {
+export function emptyResponse(from: Responder, { status, headers }: Answer): ServerResponse {
   return new ServerResponse(null, { status, headers: { ...viewHeaders(from), ...headers } });
 }
 
 /** `status` where the code alone does not say it. */
 export function errorResponse(
-  from: ServedGroup,
+  from: Responder,
   error: ProaError,
   { status = statusOf(error), headers = {} }: Partial<Answer> = {},
 ): ServerResponse {

@@ -1,13 +1,14 @@
 /** Requests whose path names a space: the routes of `default`, behind `/v1/spaces/NAME`. */
 import { utf8Text } from "../../../client/keys/key_text.ts";
 import { pathInSpace, spaceInPath } from "../../../client/space_path.ts";
+import { ProaError } from "../../../lib/errors.ts";
 import type { ServerResponse } from "../../../net/http/response.ts";
-import { ensureAllowed, type Exchange, type Route } from "../request/exchange.ts";
-import { jsonResponse } from "../request/responses.ts";
-import { decodedBytes, parseQuery } from "../request/target.ts";
-import { guestStatus } from "./guest_status.ts";
-import { askHost } from "../../../service/spaces/host_relay.ts";
+import { authorize } from "../../../service/call.ts";
+import { misdirected } from "../../../service/routing/peer_http.ts";
 import type { NamedSpace } from "../../../service/spaces/served_spaces.ts";
+import type { Exchange, Route } from "../request/exchange.ts";
+import { errorResponse } from "../request/responses.ts";
+import { decodedBytes } from "../request/target.ts";
 
 /** A request as the space sees it that its path names. */
 export interface SpaceTarget {
@@ -38,26 +39,18 @@ export async function answerInSpace(
   if (exchange.request.method === "OPTIONS") return answer(exchange, route); // else browsers of other nodes would not learn what is wrong
   const space = await spaceNamed(exchange, name);
   if (context.node.hosts(space.id)) return answer({ ...exchange, context: context.spaces.contextOf(space) }, route);
-  // Each frame on a WebSocket is passed on by itself, and each node is asked for itself.
-  if (route.path === "/rpc" || route.path === "/v1/nodes")
-    return answer({ ...exchange, context: { ...context, space: name, group: space.id } }, route);
-  if (route.path === "/api/status") return answerAsGuest(exchange, space);
-  return askHost(exchange, space);
-}
-
-/** Each node speaks for itself. */
-async function answerAsGuest(exchange: Exchange, { id: group }: NamedSpace): Promise<ServerResponse> {
-  const { node, access, gateway } = exchange.context;
-  parseQuery(exchange.target.query, []);
-  await ensureAllowed(exchange, (caller) => access.problemWithNeed(caller, "user"));
-  return jsonResponse({ node, group }, { status: 200 }, guestStatus({ node, group }, gateway));
+  if (exchange.forwardedTo !== undefined) {
+    const error = new ProaError("NO_LEADER", `Cannot serve the request: this node does not host the space ${name}`);
+    return errorResponse(context, error, { status: misdirected });
+  }
+  return answer({ ...exchange, context: { ...context, space: name, group: space.id } }, route);
 }
 
 /** Throws NO_SPACE where there is none, which names the others: to users alone. */
 async function spaceNamed(exchange: Exchange, name: string): Promise<NamedSpace> {
-  const { spaces, access } = exchange.context;
+  const { spaces } = exchange.context;
   const known = spaces.named(name);
   if (known !== null) return known;
-  await ensureAllowed(exchange, (caller) => access.problemWithNeed(caller, "user"));
+  await authorize(exchange, "user");
   return spaces.find(name);
 }

@@ -1,17 +1,18 @@
 /** `/v1/spaces`: which spaces there are, who has them, and how full they are (docs/operating/spaces.md). */
 import { z } from "zod";
-import type { ServerResponse } from "../../../net/http/response.ts";
 import { utf8Text } from "../../../client/keys/key_text.ts";
 import { invalidRequest } from "../../../lib/errors.ts";
-import { defaultSpace, type Space } from "../../../wire/mod.ts";
+import type { ServerResponse } from "../../../net/http/response.ts";
 import { ownCaller } from "../../../service/access/access.ts";
-import { bodyOf } from "../access/sign_in_routes.ts";
+import { newestRevision } from "../../../service/call.ts";
 import { groupZero } from "../../../service/group.ts";
-import { type Exchange, type Handler, newestRevision } from "../request/exchange.ts";
-import { jsonResponse } from "../request/responses.ts";
-import { decodedBytes, parseQuery } from "../request/target.ts";
 import { toldByHosts } from "../../../service/spaces/remote_status.ts";
 import { changeSpace, createSpace, noSuchSpace, removeSpace } from "../../../service/spaces/space_changes.ts";
+import { defaultSpace, type Space } from "../../../wire/mod.ts";
+import { bodyOf } from "../access/sign_in_routes.ts";
+import type { Exchange, Handler } from "../request/exchange.ts";
+import { jsonResponse } from "../request/responses.ts";
+import { decodedBytes, parseQuery } from "../request/target.ts";
 
 const voters = z.array(z.int().positive()).min(1).max(64).nullable();
 /** Bytes; 0: no limit. */

@@ -1,16 +1,22 @@
 /** `GET /v1/watch`: changes as server-sent events, one for each revision, read from the history as fast as the client takes them. */
-import { ServerResponse } from "../../../net/http/response.ts";
 import { futureWatch } from "../../../client/call_errors.ts";
 import { eventJson } from "../../../client/watch/event_json.ts";
 import { invalidRequestTo, ProaError } from "../../../lib/errors.ts";
 import { prefixEnd, successor } from "../../../lib/key_order.ts";
-import { readChangesAnswer } from "../../../wire/mod.ts";
-import type { Change, ChangesAnswer, ChangesPlace, ChangesQuery, KeyRange } from "../../../wire/mod.ts";
-import { ensureAllowed, newestRevision } from "../request/exchange.ts";
+import { ServerResponse } from "../../../net/http/response.ts";
+import { ensureAllowed, newestRevision } from "../../../service/call.ts";
+import { watchChanges } from "../../../service/watch/watch_changes.ts";
+import {
+  type Change,
+  type ChangesAnswer,
+  type ChangesPlace,
+  type ChangesQuery,
+  type KeyRange,
+  readChangesAnswer,
+} from "../../../wire/mod.ts";
 import type { Exchange, Handler, RequestHeaders } from "../request/exchange.ts";
 import { streamed, viewHeaders } from "../request/responses.ts";
-import { bytesParameter, choiceParameter, parseQuery } from "../request/target.ts";
-import type { Query } from "../request/target.ts";
+import { bytesParameter, choiceParameter, parseQuery, type Query } from "../request/target.ts";
 import { WatchState } from "./watch_state.ts";
 
 const invalid = invalidRequestTo("watch", "for example /v1/watch?prefix=config/&from=42");
@@ -44,6 +50,7 @@ export const getWatch: Handler = async (exchange) => {
   const headers = {
     ...viewHeaders(context),
     "content-type": "text/event-stream",
+    "x-accel-buffering": "no",
     "cache-control": "no-store",
     ...streamed,
   };
@@ -135,8 +142,8 @@ class Watch {
 
   private poll(timeoutMs: number): Promise<ChangesAnswer> {
     return new Promise((resolve, reject) => {
-      const { context, caller } = this.exchange;
-      this.cancelPoll = context.watches.poll({ query: this.query, timeoutMs, caller }, (outcome) => {
+      const { context, caller, label } = this.exchange;
+      this.cancelPoll = watchChanges(context, { query: this.query, timeoutMs, caller, label }, (outcome) => {
         if (outcome.kind === "failed") reject(outcome.error);
         else resolve(readChangesAnswer(new Uint8Array(outcome.body))); // a copy: the body is only lent
       });

@@ -2,9 +2,8 @@
 import { eventJson } from "../../../client/watch/event_json.ts";
 import { ByteWriter } from "../../../lib/byte_writer.ts";
 import { successor } from "../../../lib/key_order.ts";
-import { readRangeAnswer, writeRange } from "../../../wire/mod.ts";
-import type { KeyRange } from "../../../wire/mod.ts";
-import { submit } from "../request/exchange.ts";
+import { submit } from "../../../service/call.ts";
+import { type KeyRange, readRangeAnswer, writeRange } from "../../../wire/mod.ts";
 import type { Exchange } from "../request/exchange.ts";
 
 /** One page of the state, at the revision of the first one. */

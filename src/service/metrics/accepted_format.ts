@@ -1,5 +1,5 @@
 /** Which format of metrics an `Accept` header asks for. */
-import type { Format } from "../../service/metrics/exposition.ts";
+import type { Format } from "./exposition.ts";
 
 /** OpenMetrics where it is named and preferred to plain text; a client that takes anything gets plain text. */
 export function acceptedFormat(accept: string | null): Format {

@@ -1,9 +1,9 @@
 /** Receives request bodies within limits of size, time and memory. */
-import type { ServerRequest } from "../../../net/http/types.ts";
-import { invalidRequest, ProaError } from "../../../lib/errors.ts";
-import { readJson } from "../../../lib/json.ts";
-import type { Clock } from "../../../node/mod.ts";
-import type { ServiceLimits } from "../../../service/limits.ts";
+import type { ServerRequest } from "../net/http/types.ts";
+import { invalidRequest, ProaError } from "../lib/errors.ts";
+import { readJson } from "../lib/json.ts";
+import type { Clock } from "../node/mod.ts";
+import type { ServiceLimits } from "./limits.ts";
 
 export interface BodyRequest {
   /** Every error begins with "Cannot <action>: <what>". */

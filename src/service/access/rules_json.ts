@@ -1,10 +1,10 @@
 /** Users, roles and rights as JSON, and back. */
 import { z } from "zod";
-import type { Rules, User } from "../../../auth/rules.ts";
-import { base64Decode, jsonBytes } from "../../../client/keys/key_text.ts";
-import { invalidRequestTo } from "../../../lib/errors.ts";
-import { prefixEnd, successor } from "../../../lib/key_order.ts";
-import { defaultSpace, keyBytesMax, type KeyRange, type Right } from "../../../wire/mod.ts";
+import type { User } from "../../auth/rules.ts";
+import { base64Decode, jsonBytes } from "../../client/keys/key_text.ts";
+import { invalidRequestTo } from "../../lib/errors.ts";
+import { prefixEnd, successor } from "../../lib/key_order.ts";
+import { defaultSpace, keyBytesMax, type KeyRange, type Right } from "../../wire/mod.ts";
 
 const text = z.string();
 const accesses = ["read", "write", "readwrite"] as const;
@@ -71,10 +71,9 @@ export function userJson({ name, roles, digest }: User): Readonly<Record<string,
   return { name, roles, password: digest.length > 0 };
 }
 
-export function roleJson(rules: Rules, name: string): Readonly<Record<string, unknown>> | null {
+export function roleJson(name: string, rights: readonly Right[]): Readonly<Record<string, unknown>> {
   if (name === "root") return { name, rights: [{ space: "*", access: "readwrite", prefix: "" }] };
-  const rights = rules.roles.get(name);
-  return rights === undefined ? null : { name, rights: rights.map(rightJson) };
+  return { name, rights: rights.map(rightJson) };
 }
 
 function isSame(a: Uint8Array, b: Uint8Array): boolean {

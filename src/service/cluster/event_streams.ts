@@ -1,11 +1,11 @@
 /** Clients that listen to the events of this node: each reads what is kept at its own speed, and is told what it missed. */
-import { type EventKind, eventJson, type EventLog, type NodeEvent } from "../../../events/mod.ts";
-import { ProaError } from "../../../lib/errors.ts";
-import type { Clock, NodeService } from "../../../node/mod.ts";
-import type { GroupId } from "../../../raft/mod.ts";
-import { groupZero } from "../../../service/group.ts";
-import type { ServiceLimits } from "../../../service/limits.ts";
-import { refusalError } from "../request/http_errors.ts";
+import { eventJson, type EventKind, type EventLog, type NodeEvent } from "../../events/mod.ts";
+import { ProaError } from "../../lib/errors.ts";
+import type { Clock, NodeService } from "../../node/mod.ts";
+import type { GroupId } from "../../raft/mod.ts";
+import { refusalError } from "../errors.ts";
+import { groupZero } from "../group.ts";
+import type { ServiceLimits } from "../limits.ts";
 
 export interface EventStreamsOptions {
   readonly node: NodeService;
@@ -23,6 +23,8 @@ export interface EventWish {
   readonly last: number | null;
   /** Whether the stream goes on with what happens from now on. */
   readonly follows: boolean;
+  /** Runs before each chunk. The stream ends with the error that it returns. */
+  readonly guard?: () => ProaError | null;
 }
 
 export interface EventId {
@@ -127,6 +129,11 @@ class EventStream {
     const quietFrom = this.clock.now() + quietMs;
     if (this.wish.follows && this.clock.now() < this.readyAt) await this.pause(this.readyAt, { untilNews: false });
     for (;;) {
+      const denial = this.wish.guard?.() ?? null;
+      if (denial !== null) {
+        this.ending = denial;
+        return null;
+      }
       const text = this.read();
       if (text !== "") return text;
       if (this.ending !== null || !this.wish.follows) return null;

@@ -1,11 +1,7 @@
-/**
- * How users, roles and their enforcement are changed and read, whichever API asks: on any node, for a client that may do it. Passwords
- * leave here as digests.
- */
+/** The operations on users, roles and authentication. Passwords leave this module only as digests. */
 import { randomBytes } from "node:crypto";
-import type { AuditFacts } from "../../auth/audit_log.ts";
 import { digestOf } from "../../auth/passwords.ts";
-import { type Rules, rootRole } from "../../auth/rules.ts";
+import { rootRole, type Rules, type User } from "../../auth/rules.ts";
 import { ByteWriter } from "../../lib/byte_writer.ts";
 import { invalidRequest, ProaError } from "../../lib/errors.ts";
 import {
@@ -13,44 +9,83 @@ import {
   levelOf,
   readResult,
   readRulesProblem,
+  type Right,
   type RulesChange,
   type RulesProblem,
   writeRules,
 } from "../../wire/mod.ts";
-import { ownCaller } from "./access.ts";
-import { rightJson } from "../../protocols/rest/access/rules_json.ts";
-import { agreeOnLevel } from "../../protocols/rest/cluster/level_routes.ts";
+import { type Call, deny, newestRevision, submit } from "../call.ts";
+import { agreeOnLevel } from "../cluster/level.ts";
 import { statusOfMembers } from "../cluster/member_statuses.ts";
-import { type Exchange, newestRevision, submit, told } from "../../protocols/rest/request/exchange.ts";
-
-/** What {@link changeRules} needs of a request: any API can provide it. */
-export type Asking = Exchange;
+import { operation } from "../operation.ts";
+import { ownCaller } from "./access.ts";
+import { wrongPassword } from "./access_errors.ts";
+import { usersEvent } from "./audit_events.ts";
+import { Caller } from "./caller.ts";
 
 /** Longer passwords are no safer, and take a node time. Characters. */
 const passwordLengthMax = 1024;
 /** Names go into files, headers and the certificates of clients. */
 const nameBytesMax = 128;
 
-/** Makes all of `changes` together, or throws a {@link ProaError} that says why none was made. */
-export function changeRules(exchange: Asking, changes: readonly RulesChange[]): Promise<CommandResult> {
-  return told(exchange, { event: "users", changes: changes.map(factsOf) }, () => change(exchange, changes));
-}
+/** Applies all changes or none. Users may change their own password; everything else needs the role root. */
+export const changeRules = operation<readonly RulesChange[], CommandResult>({
+  action: "change users and roles",
+  need: (changes, { caller }) =>
+    changes.every((one) => one.kind === "setPassword" && one.name === caller.user) ? "user" : "root",
+  audit: usersEvent,
+  run: change,
+});
 
-/** What is said of a change: no password, and no digest of one. */
-function factsOf(change: RulesChange): AuditFacts {
-  const { kind } = change;
-  if ("right" in change) return { change: kind, role: change.name, ...rightJson(change.right) };
-  if ("role" in change) return { change: kind, user: change.name, role: change.role };
-  if (kind === "addRole" || kind === "deleteRole") return { change: kind, role: change.name };
-  return { change: kind, ...("name" in change && { user: change.name }) };
-}
+/** All users and roles. */
+export const readPolicy = operation({ action: "list users and roles", need: "root", run: newestRules });
 
-async function change(exchange: Asking, changes: readonly RulesChange[]): Promise<CommandResult> {
-  await agreeOnLevel(exchange, levelOf.users);
+/** The user with this name, or null. Users may read their own entry. */
+export const readUser = operation<string, User | null>({
+  action: "show the user",
+  need: (name, { caller }) => (caller.user === name ? "user" : "root"),
+  run: async (call, name) => (await newestRules(call)).users.get(name) ?? null,
+});
+
+/** The permissions of a role, or null if it does not exist. The role root has no list. Users may read their own roles. */
+export const readRole = operation<string, readonly Right[] | null>({
+  action: "show the role",
+  need: (name, { caller, context }) =>
+    context.access.rules.users.get(caller.user ?? "")?.roles.includes(name) === true ? "user" : "root",
+  run: async (call, name) => (name === rootRole ? [] : ((await newestRules(call)).roles.get(name) ?? null)),
+});
+
+/** How long a token is valid. Milliseconds. */
+export const tokenTtlMs = { usual: 3600_000, min: 1000, max: 24 * 3600_000 };
+
+/** Exchanges a name and a password for a token. Rejects with UNAUTHORIZED. */
+export const signIn = operation<
+  { readonly name: string; readonly password: string; readonly ttlMs?: number },
+  { readonly token: string; readonly roles: readonly string[] }
+>({
+  action: "sign in",
+  need: "nothing",
+  async run(call, { name, password, ttlMs = tokenTtlMs.usual }) {
+    const { access } = call.context;
+    const basic = Buffer.from(`${name}:${password}`).toString("base64");
+    const caller = new Caller(call.caller.from, { authorization: `Basic ${basic}`, commonName: null });
+    await access.identify(caller);
+    if (!access.rules.enabled || access.problemWithNeed(caller, "user") !== null) await access.renew(caller);
+    if (!access.rules.enabled)
+      throw invalidRequest("sign in", "this cluster has no users enabled", "no token is needed");
+    const denial = access.problemWithNeed(caller, "user");
+    const user = caller.user === name ? access.rules.users.get(name) : undefined;
+    if (denial !== null || user === undefined) throw deny({ ...call, caller }, denial ?? wrongPassword());
+    return { token: access.tokenOf(user, ttlMs), roles: user.roles };
+  },
+});
+
+async function change(call: Call, changes: readonly RulesChange[]): Promise<CommandResult> {
   const writer = new ByteWriter();
   writeRules(writer, changes);
+  await agreeOnLevel(call, levelOf.users);
   const batch = { kind: "write", consistency: "linearizable", count: 1, body: writer.take() } as const;
-  return submit(exchange, batch, (answer) => {
+  return submit(call, batch, (answer) => {
     const result = readResult(answer);
     if (result.status === "rulesRefused") throw problemError(readRulesProblem(result.body ?? new Uint8Array(0)));
     return result;
@@ -58,25 +93,25 @@ async function change(exchange: Asking, changes: readonly RulesChange[]): Promis
 }
 
 /** The rules, as new as every change that was acknowledged before. Whether the client may see them is for the caller to know. */
-export async function newestRules(exchange: Asking): Promise<Rules> {
-  await newestRevision({ ...exchange, caller: ownCaller });
-  return exchange.context.access.rules;
+export async function newestRules(call: Call): Promise<Rules> {
+  await newestRevision({ ...call, caller: ownCaller });
+  return call.context.access.rules;
 }
 
 /** From here on every request needs a user. Refused where that would protect nothing, or shut everybody out. */
-export async function enableUsers(exchange: Asking): Promise<void> {
-  const { users } = await newestRules(exchange);
+export async function enableUsers(call: Call): Promise<void> {
+  const { users } = await readPolicy(call);
   const changes: RulesChange[] = [{ kind: "enable", secret: new Uint8Array(randomBytes(32)) }];
   if (!users.values().some(({ roles }) => roles.includes(rootRole))) {
     if (!users.has(rootRole)) throw noRootError();
     changes.unshift({ kind: "giveRole", name: rootRole, role: rootRole });
   }
-  await refuseStrangers(exchange);
-  await changeRules(exchange, changes);
+  await refuseStrangers(call);
+  await changeRules(call, changes);
 }
 
-export async function disableUsers(exchange: Asking): Promise<void> {
-  await changeRules(exchange, [{ kind: "disable" }]);
+export async function disableUsers(call: Call): Promise<void> {
+  await changeRules(call, [{ kind: "disable" }]);
 }
 
 /** The digest of a password; empty for null: the user comes with a certificate. Throws INVALID_REQUEST for one that is none. */
@@ -100,8 +135,8 @@ export function checkedName(what: "user" | "role", name: string): string {
 }
 
 /** Where nodes believe anybody who reaches their replicate port, users would keep nobody out. */
-async function refuseStrangers(exchange: Exchange): Promise<void> {
-  const open = (await statusOfMembers(exchange)).filter(({ status }) => status?.["accepts_strangers"] === true);
+async function refuseStrangers(call: Call): Promise<void> {
+  const open = (await statusOfMembers(call)).filter(({ status }) => status?.["accepts_strangers"] === true);
   if (open.length === 0) return;
   const nodes = `node${open.length === 1 ? "" : "s"} ${open.map(({ id }) => id).join(", ")}`;
   throw new ProaError(

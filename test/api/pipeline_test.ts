@@ -1,14 +1,12 @@
-/** The gateway alone, before real nodes on a clock that stands still: what is held, tried again, and told at the deadline. */
+/** The pipeline and the router in virtual time: which requests are held, retried, and failed at the deadline. */
 import { expect, test } from "bun:test";
-import { Gateway } from "../../src/service/routing/gateway.ts";
-import type { ServiceOutcome, ServiceRequest } from "../../src/service/routing/gateway.ts";
-import { defaultServiceLimits } from "../../src/service/limits.ts";
-import type { ServiceLimits } from "../../src/service/limits.ts";
 import { ByteReader } from "../../src/lib/byte_reader.ts";
 import { ByteWriter } from "../../src/lib/byte_writer.ts";
 import type { ProaError } from "../../src/lib/errors.ts";
+import type { ServiceOutcome, ServiceRequest } from "../../src/service/request.ts";
 import { readGetAnswer, readResult, writeGet, writePut } from "../../src/wire/mod.ts";
 import { TestCluster } from "../node/cluster.ts";
+import { pipelineOf } from "./test_pipeline.ts";
 
 const key = new TextEncoder().encode("key");
 
@@ -43,26 +41,22 @@ class Ends {
   };
 }
 
-function gatewayOf(cluster: TestCluster, id: number, limits: Partial<ServiceLimits> = {}): Gateway {
-  return new Gateway({ node: cluster.node(id), clock: cluster.clock, limits: { ...defaultServiceLimits, ...limits } });
-}
-
 test("a leader writes and reads at once", () => {
   const cluster = new TestCluster({ nodes: 1 });
-  const gateway = gatewayOf(cluster, cluster.leader().id);
+  const { pipeline } = pipelineOf(cluster, cluster.leader().id);
   const ends = new Ends();
-  gateway.submit(put(5000), ends.write);
+  pipeline.submit(put(5000), ends.write);
   cluster.settle();
-  gateway.submit(get(5000), ends.read);
+  pipeline.submit(get(5000), ends.read);
   cluster.settle();
   expect(ends.list).toEqual(["revision 2", "version 1"]);
 });
 
 test("what comes before the first election is held and then runs once, in order", () => {
   const cluster = new TestCluster({ nodes: 1 });
-  const gateway = gatewayOf(cluster, 1);
+  const { pipeline } = pipelineOf(cluster, 1);
   const ends = new Ends();
-  for (let i = 0; i < 3; i++) gateway.submit(put(5000), ends.write);
+  for (let i = 0; i < 3; i++) pipeline.submit(put(5000), ends.write);
   cluster.settle();
   expect(ends.list).toEqual([]);
   cluster.leader();
@@ -74,9 +68,9 @@ test("what comes before the first election is held and then runs once, in order"
 
 test("a change of leader is enough for another try", () => {
   const cluster = new TestCluster({ nodes: 1 });
-  const gateway = gatewayOf(cluster, 1, { retryMs: 1_000_000 });
+  const { pipeline } = pipelineOf(cluster, 1, { retryMs: 1_000_000 });
   const ends = new Ends();
-  gateway.submit(put(50_000), ends.write);
+  pipeline.submit(put(50_000), ends.write);
   cluster.leader();
   cluster.settle();
   expect(ends.list).toEqual(["revision 2"]);
@@ -91,9 +85,9 @@ test("a held write ends at its deadline as not applied, and never runs later", (
   cluster.network.block(3, 1);
   const node = cluster.node(1);
   cluster.until(() => node.view(0).leader === null);
-  const gateway = gatewayOf(cluster, 1);
+  const { pipeline } = pipelineOf(cluster, 1);
   const ends = new Ends();
-  gateway.submit(put(1000), ends.write);
+  pipeline.submit(put(1000), ends.write);
   cluster.advance(899);
   expect(ends.list).toEqual([]);
   cluster.advance(2); // 100 ms before the client gives up
@@ -107,14 +101,14 @@ test("a held write ends at its deadline as not applied, and never runs later", (
 test("a proposed write without a majority is unknown at its deadline, and a late answer is not given twice", () => {
   const cluster = new TestCluster({ nodes: 3 });
   const leader = cluster.leader();
-  const gateway = gatewayOf(cluster, leader.id);
+  const { pipeline } = pipelineOf(cluster, leader.id);
   const ends = new Ends();
   for (const id of [1, 2, 3]) {
     cluster.network.block(leader.id, id);
     cluster.network.block(id, leader.id);
   }
-  gateway.submit(put(200), ends.write);
-  gateway.submit(get(200), ends.read);
+  pipeline.submit(put(200), ends.write);
+  pipeline.submit(get(200), ends.read);
   cluster.advance(200);
   expect(ends.list).toEqual(["OUTCOME_UNKNOWN", "NO_QUORUM"]);
   cluster.network.heal();
@@ -126,10 +120,10 @@ test("a follower that the leader does not answer says so", () => {
   const cluster = new TestCluster({ nodes: 3 });
   const leader = cluster.leader();
   const id = leader.id === 1 ? 2 : 1;
-  const gateway = gatewayOf(cluster, id);
+  const { pipeline } = pipelineOf(cluster, id);
   const ends = new Ends();
   cluster.network.block(leader.id, id);
-  gateway.submit(get(200), ends.read);
+  pipeline.submit(get(200), ends.read);
   cluster.advance(200);
   expect(ends.list).toEqual(["READ_TIMEOUT"]);
 });
@@ -138,37 +132,37 @@ test("held requests and their bytes are bounded, and room comes back", () => {
   const cluster = new TestCluster({ nodes: 1 });
   const { length } = put(1).body;
   for (const limits of [{ heldRequestsMax: 2 }, { heldBytesMax: 2 * length }]) {
-    const gateway = gatewayOf(cluster, 1, limits);
+    const { pipeline, router } = pipelineOf(cluster, 1, limits);
     const ends = new Ends();
-    for (let i = 0; i < 3; i++) gateway.submit(put(100), ends.write);
+    for (let i = 0; i < 3; i++) pipeline.submit(put(100), ends.write);
     expect(ends.list).toEqual(["OVERLOADED"]);
     cluster.advance(100);
     expect(ends.list).toEqual(["OVERLOADED", "NO_LEADER", "NO_LEADER"]);
-    gateway.submit(put(100), ends.write);
+    pipeline.submit(put(100), ends.write);
     expect(ends.list.length).toBe(3);
-    gateway.stop();
+    router.stop();
     expect(ends.list[3]).toBe("STOPPING");
   }
 });
 
 test("a node that is not asked first gives back what it cannot do", () => {
   const cluster = new TestCluster({ nodes: 1 });
-  const gateway = gatewayOf(cluster, 1);
+  const { pipeline } = pipelineOf(cluster, 1);
   const ends = new Ends();
-  gateway.submit(put(5000, 1), ends.write);
+  pipeline.submit(put(5000, 1), ends.write);
   expect(ends.list).toEqual(["NO_LEADER"]);
 });
 
 test("stopping ends everything, and takes nothing in", () => {
   const cluster = new TestCluster({ nodes: 3 });
   const leader = cluster.leader();
-  const gateway = gatewayOf(cluster, leader.id);
+  const { pipeline, router } = pipelineOf(cluster, leader.id);
   const ends = new Ends();
-  gateway.submit(put(5000), ends.write);
-  gateway.submit(get(5000), ends.read);
-  gateway.stop();
+  pipeline.submit(put(5000), ends.write);
+  pipeline.submit(get(5000), ends.read);
+  router.stop();
   expect(ends.list).toEqual(["OUTCOME_UNKNOWN", "STOPPING"]);
-  gateway.submit(put(5000), ends.write);
+  pipeline.submit(put(5000), ends.write);
   expect(ends.list).toEqual(["OUTCOME_UNKNOWN", "STOPPING", "STOPPING"]);
   cluster.advance(10_000);
   expect(ends.list.length).toBe(3);
@@ -176,19 +170,19 @@ test("stopping ends everything, and takes nothing in", () => {
 
 test("draining refuses what comes, and is over once all that was there is answered", async () => {
   const cluster = new TestCluster({ nodes: 3 });
-  const gateway = gatewayOf(cluster, cluster.leader().id);
+  const { pipeline, router } = pipelineOf(cluster, cluster.leader().id);
   const ends = new Ends();
-  gateway.submit(put(5000), ends.write);
+  pipeline.submit(put(5000), ends.write);
   let isDrained = false;
-  const drained = gateway.drain().then(() => (isDrained = true));
-  gateway.submit(put(5000), ends.write);
+  const drained = router.drain().then(() => (isDrained = true));
+  pipeline.submit(put(5000), ends.write);
   expect(ends.list).toEqual(["STOPPING"]);
   await Promise.resolve();
-  expect([gateway.isStopping, isDrained]).toEqual([true, false]);
+  expect([router.isStopping, isDrained]).toEqual([true, false]);
   cluster.settle();
   await drained;
   expect(ends.list).toEqual(["STOPPING", "revision 2"]);
-  gateway.stop();
+  router.stop();
   expect(ends.list.length).toBe(2);
 });
 
@@ -198,7 +192,7 @@ test("M11 a removed node answers nothing and holds nothing, and names the remain
     const leader = cluster.leader();
     const node = leaves === "leader" ? leader : cluster.follower();
     const others = [1, 2, 3].filter((id) => id !== node.id);
-    const gateway = gatewayOf(cluster, node.id);
+    const { pipeline } = pipelineOf(cluster, node.id);
     const removal = cluster.change(leader, { kind: "remove", id: node.id });
     cluster.until(() => node.view(0).removed && node.view(0).role === "follower");
     expect(removal.end?.kind).toBe("changed");
@@ -206,8 +200,8 @@ test("M11 a removed node answers nothing and holds nothing, and names the remain
     const keep = (outcome: ServiceOutcome): void => {
       if (outcome.kind === "failed") errors.push(outcome.error);
     };
-    gateway.submit(put(5000), keep);
-    gateway.submit(get(5000), keep);
+    pipeline.submit(put(5000), keep);
+    pipeline.submit(get(5000), keep);
     cluster.settle();
     expect(errors.map(({ code, applied }) => `${code} ${applied}`)).toEqual(["REMOVED no", "REMOVED no"]);
     for (const { hint } of errors) expect(hint).toBe(`ask ${others.map((id) => `127.0.0.1:${5000 + id}`).join()}`);
@@ -223,10 +217,10 @@ test("M11 requests that wait at a node while it is removed are refused as well",
   const node = cluster.node(id);
   cluster.isolate(id);
   cluster.until(() => node.view(0).leader === null);
-  const gateway = gatewayOf(cluster, id);
+  const { pipeline } = pipelineOf(cluster, id);
   const ends = new Ends();
-  gateway.submit(put(60_000), ends.write);
-  gateway.submit(get(60_000), ends.read);
+  pipeline.submit(put(60_000), ends.write);
+  pipeline.submit(get(60_000), ends.read);
   const removal = cluster.change(leader, { kind: "remove", id });
   cluster.until(() => removal.end !== null);
   expect(ends.list).toEqual([]);

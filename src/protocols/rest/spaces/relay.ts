@@ -1,0 +1,36 @@
+/** Relays a request that only a host of the space can serve, such as a stream, and returns the response unchanged. */
+import { ServerResponse } from "../../../net/http/response.ts";
+import { deny } from "../../../service/call.ts";
+import type { Exchange } from "../request/exchange.ts";
+import { streamed } from "../request/responses.ts";
+
+/** The request headers that the relayed routes read. */
+const relayedHeaders = ["accept", "content-type", "last-event-id"];
+
+export async function relayToHost(exchange: Exchange): Promise<ServerResponse> {
+  const { context, request, target, caller, deadline, forwardedTo } = exchange;
+  const { router, group, bodies, limits } = context;
+  const action = "forward the request";
+  const wanted = { action, what: "the body", bytesMax: limits.batchBytesMax, deadline };
+  const relayed: Record<string, string> = {};
+  for (const name of relayedHeaders) {
+    const value = request.headers.get(name);
+    if (value !== null) relayed[name] = value;
+  }
+  const { status, headers, body, error } = await router.forward({
+    action,
+    group,
+    caller,
+    deadline,
+    forwardedTo,
+    method: request.method,
+    path: target.query === "" ? target.path : `${target.path}?${target.query}`,
+    headers: relayed,
+    ...(request.body !== null && { body: new Uint8Array(await bodies.receive(request, wanted)) }),
+  });
+  if (error !== null) deny(exchange, error); // the host does not audit forwarded requests
+  return new ServerResponse(body, {
+    status,
+    headers: body instanceof Uint8Array ? headers : { ...headers, ...streamed },
+  });
+}

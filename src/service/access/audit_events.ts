@@ -1,0 +1,30 @@
+/** The audit events for changes of users and spaces. They never contain a password or its digest. */
+import type { AuditFacts } from "../../auth/audit_log.ts";
+import type { RulesChange, SpaceChange } from "../../wire/mod.ts";
+import { rightJson } from "./rules_json.ts";
+
+/** One line of the audit log, without the caller and the outcome. */
+export type AuditEvent = AuditFacts & { readonly event: string };
+
+export function usersEvent(changes: readonly RulesChange[]): AuditEvent {
+  return { event: "users", changes: changes.map(fieldsOf) };
+}
+
+export function spacesEvent(space: string, change: SpaceChange): AuditEvent {
+  const { voters, quotaBytes } = change.kind === "remove" ? {} : change;
+  return {
+    event: "spaces",
+    change: change.kind,
+    space,
+    ...(voters !== undefined && { voters }),
+    ...(quotaBytes !== undefined && { quota_bytes: quotaBytes }),
+  };
+}
+
+function fieldsOf(change: RulesChange): AuditFacts {
+  const { kind } = change;
+  if ("right" in change) return { change: kind, role: change.name, ...rightJson(change.right) };
+  if ("role" in change) return { change: kind, user: change.name, role: change.role };
+  if (kind === "addRole" || kind === "deleteRole") return { change: kind, role: change.name };
+  return { change: kind, ...("name" in change && { user: change.name }) };
+}

@@ -1,0 +1,92 @@
+/** Transfers the leadership of a space. */
+import { ProaError } from "../../lib/errors.ts";
+import type { TransferOutcome } from "../../node/mod.ts";
+import type { NodeId } from "../../raft/mod.ts";
+import { type Call, remainingMs } from "../call.ts";
+import { otherLeaderError, transferError } from "../errors.ts";
+import { nodeTimeoutMs } from "../limits.ts";
+import { operation } from "../operation.ts";
+
+export interface TransferResult {
+  readonly from: NodeId;
+  readonly to: NodeId;
+  readonly term_before: number;
+  readonly term: number;
+  readonly elapsed_ms: number;
+}
+
+/** Transfers leadership to a voter. With null the leader chooses the most up-to-date voter. */
+export const transferLeadership = operation<NodeId | null, TransferResult>({
+  action: "transfer leadership",
+  need: "root",
+  audit: (to) => ({ event: "transfer", to }),
+  forward: (to) => ({ path: "/v1/leader/transfer", body: to === null ? {} : { to } }),
+  async run(call, to) {
+    const { node, group, clock } = call.context;
+    const termBefore = node.view(group).term;
+    const startedAt = clock.now();
+    const outcome = await transferAndSee(call, to);
+    if (outcome.kind !== "transferred") throw transferError(outcome, node, to);
+    if (to !== null && outcome.leader !== to) throw otherLeaderError(outcome.leader, to);
+    return {
+      from: node.id,
+      to: outcome.leader,
+      term_before: termBefore,
+      term: outcome.term,
+      elapsed_ms: Math.round(clock.now() - startedAt),
+    };
+  },
+});
+
+const showLeader = "proa leader show";
+
+/** Where a transfer took so long that there is no leader for now, the next election shows how it ended. */
+async function transferAndSee(call: Call, to: NodeId | null): Promise<TransferOutcome> {
+  const { node, group } = call.context;
+  const { term } = node.view(group);
+  const outcome = await transfer(call, to);
+  if (outcome.kind !== "timedOut" || outcome.leader !== null) return outcome;
+  const next = await nextLeader(call);
+  if (next === null || next.leader === node.id || next.term === term)
+    return { ...outcome, leader: next?.leader ?? null };
+  return { kind: "transferred", ...next };
+}
+
+/** The next leader, as soon as it is known; null when the client's time ends first. */
+function nextLeader(call: Call): Promise<{ readonly leader: NodeId; readonly term: number } | null> {
+  const { clock, node, group } = call.context;
+  return new Promise((resolve) => {
+    const look = (): void => {
+      const { leader, term } = node.view(group);
+      if (leader !== null) end({ leader, term });
+    };
+    const stopListening = node.onChange(look);
+    const cancel = clock.at(clock.now() + nodeTimeoutMs(remainingMs(call)), () => {
+      end(null);
+    });
+    const end = (found: { readonly leader: NodeId; readonly term: number } | null): void => {
+      stopListening();
+      cancel();
+      resolve(found);
+    };
+    look();
+  });
+}
+
+function transfer(call: Call, to: NodeId | null): Promise<TransferOutcome> {
+  const { clock, node, group } = call.context;
+  const timeoutMs = remainingMs(call);
+  return new Promise((resolve, reject) => {
+    const cancel = clock.at(clock.now() + nodeTimeoutMs(timeoutMs), () => {
+      reject(
+        new ProaError("OUTCOME_UNKNOWN", `Cannot confirm the transfer: it was not done within ${timeoutMs} ms`, {
+          hint: showLeader,
+        }),
+      );
+    });
+    node.transferLeader(group, to, (outcome) => {
+      cancel();
+      resolve(outcome);
+    });
+  });
+}

@@ -1,0 +1,20 @@
+/** Reads and changes the replicated settings of a space. */
+import { ByteWriter } from "../../lib/byte_writer.ts";
+import { readResult, readSettingsAnswer, type Settings, writeSet, writeSettingsQuery } from "../../wire/mod.ts";
+import { type Call, query, submit } from "../call.ts";
+import { operation } from "../operation.ts";
+
+export function readSettings(call: Call): Promise<Settings> {
+  return query(call, "linearizable", writeSettingsQuery, readSettingsAnswer);
+}
+
+export const changeSettings = operation<Partial<Settings>>({
+  action: "change settings",
+  need: "root",
+  audit: (settings) => ({ event: "settings", settings }),
+  async run(call, settings) {
+    const writer = new ByteWriter();
+    writeSet(writer, settings);
+    await submit(call, { kind: "write", consistency: "linearizable", count: 1, body: writer.peek() }, readResult);
+  },
+});

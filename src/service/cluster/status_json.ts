@@ -1,0 +1,45 @@
+/** The status of a node as it leaves the service port: each field under a name in snake_case. */
+import type { NodeStatus } from "../../node/mod.ts";
+import { groupZero, type ServedGroup } from "../group.ts";
+import type { Router } from "../routing/router.ts";
+
+/** The counters of the transport stand there twice: `messages_sent`, and `messagesSent` for programs that know that name. */
+export function statusJson(status: NodeStatus): Readonly<Record<string, unknown>> {
+  const twins = Object.entries(status.transport).map(([name, value]) => [snakeCase(name), value] as const);
+  return { ...status, transport: { ...status.transport, ...Object.fromEntries(twins) } };
+}
+
+/** `messages_sent` for `messagesSent`. */
+export function snakeCase(name: string): string {
+  return name.replaceAll(/[A-Z]/g, (letter) => `_${letter.toLowerCase()}`);
+}
+
+/** The status of this node in a space. If it does not host the space, its role is `none` and the rest is second-hand. */
+export function spaceStatus({
+  node,
+  group,
+  router,
+}: ServedGroup & { readonly router: Router }): Readonly<Record<string, unknown>> {
+  if (node.hosts(group)) return statusJson(node.status(group));
+  const { term, leader, revision, appliedIndex } = router.viewOf(group);
+  const none = { voters: node.whereIs(group), outgoing: [], learners: [], learners_next: [], retired: [] };
+  return {
+    ...statusJson(node.status(groupZero)),
+    group,
+    role: "none",
+    term,
+    vote: null,
+    leader,
+    commit_index: 0,
+    applied_index: appliedIndex,
+    first_index: 0,
+    last_index: 0,
+    terms: [],
+    snapshot_index: 0,
+    revision,
+    key_count: 0,
+    state_hash: "",
+    members: none,
+    peers: [],
+  };
+}

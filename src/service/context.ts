@@ -1,0 +1,43 @@
+/** The parts of the service layer that an operation may use. */
+import type { Clock, NodeService } from "../node/mod.ts";
+import type { GroupId } from "../raft/mod.ts";
+import type { Machine } from "../runtime/machine.ts";
+import type { Access } from "./access/access.ts";
+import type { ShownCertificate } from "./access/tls.ts";
+import type { EventStreams } from "./cluster/event_streams.ts";
+import type { NodeSurveys } from "./cluster/node_survey.ts";
+import type { SnapshotStreams } from "./cluster/snapshot_streams.ts";
+import type { ServiceLimits } from "./limits.ts";
+import type { RequestCounts } from "./metrics/request_counts.ts";
+import type { Pipeline } from "./pipeline.ts";
+import type { BodyReceiver } from "./request_bodies.ts";
+import type { Router } from "./routing/router.ts";
+import type { ServedSpaces } from "./spaces/served_spaces.ts";
+import type { StartFacts } from "./start_facts.ts";
+import type { Watches } from "./watch/watches.ts";
+
+/** The service as seen from one space. This node may or may not host that space. */
+export interface ServiceContext {
+  readonly node: NodeService;
+  readonly space: string;
+  /** The Raft group of the space. */
+  readonly group: GroupId;
+  readonly spaces: ServedSpaces<ServiceContext>;
+  readonly pipeline: Pipeline;
+  readonly router: Router;
+  readonly access: Access;
+  readonly watches: Watches;
+  readonly events: EventStreams;
+  readonly snapshots: SnapshotStreams;
+  readonly surveys: NodeSurveys;
+  readonly bodies: BodyReceiver;
+  readonly requests: RequestCounts;
+  /** Null if process and disk statistics are unavailable. */
+  readonly machine: Machine | null;
+  /** Null if the start parameters are unknown. */
+  readonly start: StartFacts | null;
+  /** The certificates in use; empty without TLS. */
+  readonly certificates: () => readonly ShownCertificate[];
+  readonly clock: Clock;
+  readonly limits: ServiceLimits;
+}

@@ -1,0 +1,173 @@
+/** Turns the outcomes of a node into the errors that clients receive. */
+import { ProaError } from "../lib/errors.ts";
+import type { NodeService, Refusal, RefusalReason, TransferOutcome } from "../node/mod.ts";
+import type { NodeId } from "../raft/mod.ts";
+
+export type RequestKind = "write" | "read" | "transfer" | "members";
+
+const verbs: Record<RequestKind, string> = {
+  write: "write",
+  read: "read",
+  transfer: "transfer leadership",
+  members: "change the members",
+};
+
+const tryAgain = "nothing was changed: try again";
+
+/** The error for a request that `node` refused, and that is not tried again. */
+export function refusalError(
+  kind: RequestKind,
+  { reason, leader }: Pick<Refusal, "reason" | "leader">,
+  node: NodeService,
+): ProaError {
+  const action = `Cannot ${verbs[kind]}`;
+  switch (reason) {
+    case "notLeader": {
+      const hint = leader === null ? "ask another node" : `ask node ${leader}, which leads`;
+      return new ProaError("NOT_LEADER", `${action}: this node does not lead`, { hint });
+    }
+    case "noLeader":
+      return new ProaError("NO_LEADER", `${action}: no leader is known`, { hint: "proa cluster status" });
+    case "transferring":
+      return new ProaError("TRANSFERRING", `${action}: leadership is being handed over`, { hint: tryAgain });
+    case "overloaded":
+      return new ProaError("OVERLOADED", `${action}: too many requests wait already`, {
+        hint: `${tryAgain} with fewer requests at once`,
+      });
+    case "stopping":
+      return new ProaError("STOPPING", `${action}: this node is stopping`, { hint: "ask another node" });
+    case "removed":
+      return new ProaError("REMOVED", `${action}: ${hasLeft}`, { hint: `ask ${otherEndpoints(node).join(",")}` });
+  }
+}
+
+/** What a removed node answers. */
+export const hasLeft = "this node has left the cluster for good";
+
+/** The service ports of the other nodes, as far as `node` knows: what it knew last, if it has left. */
+export function otherEndpoints(node: NodeService): readonly string[] {
+  return node.servers.filter(({ id }) => id !== node.id).map(({ service }) => service);
+}
+
+/** Why a held request could not go anywhere. */
+export type HeldReason =
+  | { readonly kind: "refused"; readonly reason: RefusalReason }
+  /** `why` the connection to the leader failed. */
+  | { readonly kind: "unreachable"; readonly leader: NodeId; readonly why: string };
+
+/** The error for a request that waited for a leader until its time was up. */
+export function heldError(kind: RequestKind, held: HeldReason, timeoutMs: number): ProaError {
+  const action = `Cannot ${verbs[kind]}`;
+  const hint = "proa cluster status";
+  if (held.kind === "unreachable") {
+    const reason = `the leader, node ${held.leader}, could not be reached within ${timeoutMs} ms (${held.why})`;
+    return new ProaError("NO_LEADER", `${action}: ${reason}`, { hint });
+  }
+  if (held.reason === "overloaded") {
+    return new ProaError("OVERLOADED", `${action}: the cluster was overloaded for ${timeoutMs} ms`, { hint: tryAgain });
+  }
+  if (held.reason === "transferring") {
+    return new ProaError("TRANSFERRING", `${action}: leadership was being handed over for ${timeoutMs} ms`, { hint });
+  }
+  return new ProaError("NO_LEADER", `${action}: no leader was found within ${timeoutMs} ms`, { hint });
+}
+
+/** Why the outcome of a write is unknown. */
+export type UnknownReason =
+  | { readonly kind: "leadershipLost" | "stopping" }
+  | { readonly kind: "timeout"; readonly timeoutMs: number }
+  /** `why` the connection over which it was handed to the leader gave no answer. */
+  | { readonly kind: "connection"; readonly leader: NodeId; readonly why: string };
+
+/** The error for a write that was proposed, and that may or may not take effect. */
+export function unknownError(reason: UnknownReason): ProaError {
+  return new ProaError("OUTCOME_UNKNOWN", `Cannot confirm the write: ${unknownText(reason)}`, {
+    hint: "it may or may not take effect: read the key before you write again",
+  });
+}
+
+function unknownText(reason: UnknownReason): string {
+  switch (reason.kind) {
+    case "leadershipLost":
+      return "the leader lost leadership before the write was committed";
+    case "stopping":
+      return "this node stopped before the write was committed";
+    case "timeout":
+      return `no majority confirmed it within ${reason.timeoutMs} ms`;
+    case "connection":
+      return `the leader, node ${reason.leader}, was asked and did not answer (${reason.why})`;
+  }
+}
+
+/** The error for a request whose id was used by another one before. */
+export function reusedError(): ProaError {
+  return new ProaError("REQUEST_REUSED", "Cannot write: the request id was used before, for another request", {
+    hint: "repeat exactly what was sent with it, or take a new id: nothing was changed now",
+  });
+}
+
+/** The error for a read that no leader confirmed in time. */
+export function readTimeoutError(
+  leader: { readonly id: NodeId | null; readonly isSelf: boolean },
+  timeoutMs: number,
+): ProaError {
+  const hint = "proa cluster status; or read with consistency=stale";
+  if (leader.id === null) {
+    return new ProaError("NO_LEADER", `Cannot read: no leader was found within ${timeoutMs} ms`, { hint });
+  }
+  const [code, asked] = leader.isSelf
+    ? (["NO_QUORUM", "a majority"] as const)
+    : (["READ_TIMEOUT", `the leader, node ${leader.id},`] as const);
+  return new ProaError(code, `Cannot read: ${asked} did not confirm the read within ${timeoutMs} ms`, { hint });
+}
+
+/** The error for a transfer to node `to` that made another one the leader: the same request moves it on from there. */
+export function otherLeaderError(leader: NodeId, to: NodeId): ProaError {
+  return new ProaError("TRANSFER_REFUSED", `Cannot transfer leadership to node ${to}: node ${leader} was elected`, {
+    hint: `try again: proa leader transfer --to ${to}`,
+    passing: true,
+  });
+}
+
+/** Why a node cannot become the leader that its group does not know. */
+function unknownTarget(to: NodeId | null, { servers }: NodeService): string {
+  if (to === null) return "there is no other voter";
+  return servers.some(({ id }) => id === to) ? `node ${to} does not have the space` : `there is no node ${to}`;
+}
+
+/** The error for a leader transfer that did not end well. */
+export function transferError(
+  outcome: Exclude<TransferOutcome, { kind: "transferred" }>,
+  node: NodeService,
+  to: NodeId | null,
+): ProaError {
+  const target = to === null ? "the most caught-up node" : `node ${to}`;
+  switch (outcome.kind) {
+    case "notApplied":
+      return refusalError("transfer", outcome, node);
+    case "refused": {
+      const why = {
+        alreadyLeader: `${target} already leads`,
+        unknownNode: unknownTarget(to, node),
+        learner: `${target} does not vote`,
+        transferring: "leadership is being handed over already",
+      }[outcome.reason];
+      const passing = outcome.reason === "transferring";
+      return new ProaError("TRANSFER_REFUSED", `Cannot transfer leadership: ${why}`, {
+        hint: "proa cluster status",
+        passing,
+        final: !passing,
+      });
+    }
+    case "timedOut": {
+      if (outcome.leader === node.id) {
+        return new ProaError("TRANSFER_REFUSED", `Cannot transfer leadership: ${target} did not take over in time`, {
+          hint: `node ${node.id} leads on; see in proa cluster status whether the target is up and caught up`,
+          passing: true,
+        });
+      }
+      const now = outcome.leader === null ? "no leader is known" : `node ${outcome.leader} leads`;
+      return new ProaError("OUTCOME_UNKNOWN", `Cannot confirm the transfer: ${now}`, { hint: "proa leader show" });
+    }
+  }
+}

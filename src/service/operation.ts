@@ -1,0 +1,96 @@
+/** Defines a typed operation once for all protocols, with its permission, its audit event and the node that runs it. */
+import { ProaError } from "../lib/errors.ts";
+import { parseJson } from "../lib/json.ts";
+import { defaultSpace } from "../wire/mod.ts";
+import { auditChange } from "./access/audit.ts";
+import type { AuditEvent } from "./access/audit_events.ts";
+import type { Need } from "./access/need.ts";
+import { authorize, type Call, deny, ensureAllowed } from "./call.ts";
+import { refusalError } from "./errors.ts";
+
+export interface OperationDefinition<Input, Output> {
+  /** Completes "Cannot …" in error messages. */
+  readonly action: string;
+  /** What the caller needs. Permissions on keys are checked when `run` submits commands or queries. */
+  readonly need: Need | ((input: Input, call: Call) => Need);
+  /** The audit event of an operation that changes something; null if this input changes nothing. */
+  readonly audit?: (input: Input) => AuditEvent | null;
+  /**
+   * For operations that run on the leader: the equivalent `POST` request, whose response must be `Output` as JSON. The
+   * router sends it if this node does not host the space, or if `run` throws NOT_LEADER.
+   */
+  readonly forward?: (input: Input) => { readonly path: string; readonly body: unknown };
+  readonly run: (call: Call, input: Input) => Promise<Output>;
+}
+
+/** Rejects with a {@link ProaError}. */
+export type Operation<Input, Output> = (call: Call, input: Input) => Promise<Output>;
+
+export function operation<Input = void, Output = void>(
+  definition: OperationDefinition<Input, Output>,
+): Operation<Input, Output> {
+  const { need, audit } = definition;
+  return async (call, input) => {
+    if (typeof need === "string") await authorize(call, need);
+    else
+      await ensureAllowed(call, (caller) => {
+        const { access } = call.context;
+        return access.problemWithNeed(caller, "user") ?? access.problemWithNeed(caller, need(input, call));
+      });
+    const event = audit?.(input) ?? null;
+    const run = (): Promise<Output> => route(definition, call, input);
+    return event === null ? run() : audited(call, event, run);
+  };
+}
+
+/** Throws NOT_LEADER or NO_LEADER unless this node leads the space of the call. */
+export function requireLeader({ context: { node, group } }: Call): void {
+  const { role, leader } = node.view(group);
+  if (role !== "leader")
+    throw refusalError("write", { reason: leader === null ? "noLeader" : "notLeader", leader }, node);
+}
+
+async function route<Input, Output>(
+  { action, forward, run }: OperationDefinition<Input, Output>,
+  call: Call,
+  input: Input,
+): Promise<Output> {
+  if (forward === undefined) return run(call, input);
+  const { context, caller, deadline, forwardedTo } = call;
+  const { node, router, group } = context;
+  try {
+    if (node.hosts(group)) return await run(call, input);
+  } catch (error) {
+    if (!(error instanceof ProaError) || error.code !== "NOT_LEADER" || forwardedTo === "leader") throw error;
+  }
+  const { path, body } = forward(input);
+  const json = new TextEncoder().encode(JSON.stringify(body));
+  const response = await router.forward({
+    action,
+    group,
+    caller,
+    deadline,
+    forwardedTo,
+    method: "POST",
+    path,
+    body: json,
+  });
+  if (response.error !== null) throw deny(call, response.error);
+  return (response.body instanceof Uint8Array ? parseJson(response.body) : null) as Output;
+}
+
+async function audited<T>(
+  { context: { access, space }, caller }: Call,
+  event: AuditEvent,
+  run: () => Promise<T>,
+): Promise<T> {
+  const fields = space === defaultSpace ? event : { ...event, space };
+  try {
+    const output = await run();
+    auditChange(access.audit, caller, fields);
+    return output;
+  } catch (error) {
+    if (error instanceof ProaError) auditChange(access.audit, caller, fields, error);
+    throw error;
+  }
+}

@@ -1,0 +1,155 @@
+/**
+ * The steps that every read and write passes, whatever its protocol: identify, validate, authorize, route and audit.
+ * The leader checks the quota when it proposes. A permitted request reaches the router synchronously and in order.
+ */
+import type { Rules } from "../auth/rules.ts";
+import { ProaError } from "../lib/errors.ts";
+import type { Clock, NodeService } from "../node/mod.ts";
+import { levelOf, markPayloads, type PayloadMarks, unmarkResults } from "../wire/mod.ts";
+import type { Access } from "./access/access.ts";
+import { auditRequest } from "./access/audit.ts";
+import { stranger } from "./access/caller.ts";
+import { reusedError } from "./errors.ts";
+import { spaceOf } from "./group.ts";
+import { nodeTimeoutMs, type ServiceLimits } from "./limits.ts";
+import { inTime } from "./metrics/in_time.ts";
+import { failed, type OnOutcome, type ServiceOutcome, type ServiceRequest } from "./request.ts";
+import type { Router } from "./routing/router.ts";
+import { Validator } from "./validator.ts";
+
+export interface PipelineOptions {
+  readonly node: NodeService;
+  readonly clock: Clock;
+  readonly limits: ServiceLimits;
+  readonly access: Access;
+  readonly router: Router;
+  /** Raises the feature level of the cluster. Rejects with UPGRADE_NEEDED if a member does not support the level. */
+  readonly raiseLevel: (wanted: { readonly level: number; readonly deadline: number }) => Promise<void>;
+}
+
+interface Attempt {
+  readonly request: ServiceRequest;
+  readonly deadline: number;
+  readonly done: OnOutcome;
+  /** Whether the access policy was refreshed for this request. That happens at most once. */
+  isRefreshed: boolean;
+}
+
+export class Pipeline {
+  private readonly validator: Validator;
+
+  constructor(private readonly options: PipelineOptions) {
+    this.validator = new Validator(options.node, options.limits);
+  }
+
+  /** Runs one request. `done` is called within the timeout of the request. */
+  submit(request: ServiceRequest, done: OnOutcome): void {
+    const deadline = this.options.clock.now() + nodeTimeoutMs(request.timeoutMs);
+    const attempt = { request, deadline, done, isRefreshed: false };
+    const invalid = this.validator.check(request);
+    if (invalid === null) this.authorizeAndRoute(attempt);
+    else if (invalid.code === "UPGRADE_NEEDED") this.raiseLevel(attempt, levelOf.ranges);
+    else done(failed(new ProaError(invalid.code, invalid.message)));
+  }
+
+  /** Whether `request` is valid and permitted. It may then be merged with others, and must end in {@link complete}. */
+  accepts(request: ServiceRequest): boolean {
+    return this.validator.check(request) === null && this.denialOf(request) === null;
+  }
+
+  /** Audits a request that was authorized under `rules`, and returns the outcome as its caller may see it. */
+  complete(request: ServiceRequest, rules: Rules, outcome: ServiceOutcome): ServiceOutcome {
+    const { access } = this.options;
+    const visible = outcome.kind === "done" && access.rules.enabled ? this.filter(request, rules, outcome) : outcome;
+    if (access.audit !== null) auditRequest(access.audit, request, this.spaceOf(request), visible);
+    return visible;
+  }
+
+  private authorizeAndRoute(attempt: Attempt): void {
+    const { request, deadline } = attempt;
+    const { access, router } = this.options;
+    const { rules } = access;
+    const denial = this.denialOf(request);
+    if (denial !== null) return this.refreshOrDeny(attempt, denial);
+    const marked = request.kind === "write" && request.hops === 0 ? markPayloads(request.body) : null;
+    const routed = marked === null ? request : { ...request, body: marked.commands, inFrame: true };
+    router.route(routed, rules, deadline, (outcome) => {
+      if (outcome.kind === "policyChanged") return this.authorizeAndRoute(again(attempt));
+      // The leader may have applied a policy that this node has not seen yet.
+      if (outcome.kind === "failed" && outcome.error.code === "UNAUTHORIZED")
+        return this.refreshOrDeny(again(attempt), outcome.error);
+      attempt.done(this.complete(request, rules, marked === null ? outcome : withoutMarks(outcome, marked.marks)));
+    });
+  }
+
+  private denialOf(request: ServiceRequest): ProaError | null {
+    const { access } = this.options;
+    if (!access.rules.enabled) return null;
+    return access.problemWith(request.caller ?? stranger, request.kind, request.body, this.spaceOf(request));
+  }
+
+  /** This node may lag, so it catches up before it denies. A stale read waits only if its credentials are in doubt. */
+  private refreshOrDeny(attempt: Attempt, denial: ProaError): void {
+    const { access, clock } = this.options;
+    const { caller = stranger, consistency } = attempt.request;
+    if (attempt.isRefreshed || (consistency === "stale" && denial.code === "FORBIDDEN"))
+      return this.fail(attempt, denial);
+    attempt.isRefreshed = true;
+    void inTime(access.renew(caller), clock, attempt.deadline - clock.now()).then((renewed) => {
+      if (renewed === null) this.fail(attempt, denial);
+      else this.authorizeAndRoute(attempt);
+    });
+  }
+
+  /** The first request that uses a newer feature raises the level, provided that it is valid and permitted. */
+  private raiseLevel(attempt: Attempt, level: number): void {
+    const { request, deadline } = attempt;
+    const { access, raiseLevel } = this.options;
+    const invalid = this.validator.check(request, level);
+    if (invalid !== null) return attempt.done(failed(new ProaError(invalid.code, invalid.message)));
+    access.decide(
+      request.caller ?? stranger,
+      () => this.denialOf(request),
+      (denial) => {
+        if (denial !== null) return this.fail(attempt, denial);
+        raiseLevel({ level, deadline }).then(
+          () => this.authorizeAndRoute(attempt),
+          (error: unknown) => {
+            if (!(error instanceof ProaError)) throw error;
+            this.fail(attempt, error);
+          },
+        );
+      },
+    );
+  }
+
+  /** A read is authorized again if the policy changed meanwhile. The keys of a lease are known only from the result. */
+  private filter(request: ServiceRequest, rules: Rules, outcome: ServiceOutcome & { kind: "done" }): ServiceOutcome {
+    const { access } = this.options;
+    const { caller = stranger, body, kind } = request;
+    if (kind === "write") return outcome;
+    const denial =
+      (access.rules === rules ? null : this.denialOf(request)) ??
+      access.problemWithAnswer(caller, { queries: body, answers: outcome.body, space: this.spaceOf(request) });
+    return denial === null ? outcome : failed(denial);
+  }
+
+  private fail({ request, done }: Attempt, error: ProaError): void {
+    done(this.complete(request, this.options.access.rules, failed(error)));
+  }
+
+  private spaceOf({ group }: ServiceRequest): string {
+    return spaceOf({ node: this.options.node, group });
+  }
+}
+
+/** A log entry may own the bytes of the first attempt, so the next attempt must be copied. */
+function again(attempt: Attempt): Attempt {
+  return { ...attempt, request: { ...attempt.request, inFrame: false } };
+}
+
+function withoutMarks(outcome: ServiceOutcome, marks: PayloadMarks): ServiceOutcome {
+  if (outcome.kind === "failed") return outcome;
+  const body = unmarkResults(outcome.body, marks);
+  return body === null ? { kind: "failed", error: reusedError() } : { ...outcome, body };
+}

@@ -1,0 +1,63 @@
+/** A read or write of the store, as the pipeline and the router see it. */
+import type { ByteReader } from "../lib/byte_reader.ts";
+import type { ProaError } from "../lib/errors.ts";
+import type { Index } from "../raft/mod.ts";
+import { type ChangesQuery, readResult, type RpcRequest } from "../wire/mod.ts";
+import type { Caller } from "./access/caller.ts";
+
+/** Encoded commands or queries. The service owns `body` until the request ends. */
+export interface ServiceRequest extends Omit<RpcRequest, "requestId" | "kind" | "proof"> {
+  readonly kind: "write" | "read";
+  /** Defaults to an anonymous client. */
+  readonly caller?: Caller;
+  /** Names the request in the audit log if it is denied. */
+  readonly label?: string | undefined;
+  /** Set if the client encoded the commands, so no operation audits the administrative commands among them. */
+  readonly isRaw?: boolean;
+  /** Set for commands that only a leader may create, such as compactions. Clients cannot set it. */
+  readonly isFromLeader?: boolean;
+  /** Whether to wait until the deadline while the leader is overloaded. The default is to fail at once. */
+  readonly waitsIfOverloaded?: boolean;
+}
+
+/** The end of a request, whether it ran on this node or was forwarded. */
+export type ServiceOutcome =
+  /** `body` holds one result for each command or query. It is valid only during the callback. */
+  | { readonly kind: "done"; readonly body: Uint8Array; readonly appliedIndex: Index }
+  | { readonly kind: "failed"; readonly error: ProaError };
+
+/** Called exactly once, possibly before the function that takes it returns. */
+export type OnOutcome = (outcome: ServiceOutcome) => void;
+
+/** One long poll for changes. */
+export interface WatchPoll {
+  readonly query: ChangesQuery;
+  readonly timeoutMs: number;
+  readonly caller: Caller;
+  /** How often the poll was forwarded already. */
+  readonly hops?: number;
+  readonly label?: string | undefined;
+}
+
+export function failed(error: ProaError): ServiceOutcome {
+  return { kind: "failed", error };
+}
+
+/** Moves past the response to one command or query. Throws `CorruptError`. */
+export function skipResponse(reader: ByteReader, kind: ServiceRequest["kind"]): void {
+  if (kind === "write") readResult(reader);
+  else reader.skip(reader.u32());
+}
+
+const contentCodes: ReadonlySet<string> = new Set([
+  "INVALID_REQUEST",
+  "TOO_LARGE",
+  "REQUEST_REUSED",
+  "FORBIDDEN",
+  "QUOTA_EXCEEDED",
+]);
+
+/** Whether a batch had no effect because of something in it. Its other commands may succeed if sent separately. */
+export function isCausedByContent({ applied, code }: ProaError): boolean {
+  return applied === "no" && contentCodes.has(code);
+}

@@ -1,0 +1,147 @@
+/** Sends HTTP requests to the service ports of other nodes. The router decides which node gets them. */
+import { classifyFetchFailure } from "../../client/http/fetch_failure.ts";
+import type { Security } from "../../client/security.ts";
+import { pathInSpace } from "../../client/space_path.ts";
+import { ProaError } from "../../lib/errors.ts";
+import { isRecord, parseJson } from "../../lib/json.ts";
+import type { ServerRequest } from "../../net/http/types.ts";
+import type { Clock, NodeService } from "../../node/mod.ts";
+import type { GroupId, Server } from "../../raft/mod.ts";
+import { fetchOnce, type SingleRequest } from "../../runtime/fetch_once.ts";
+import { decodeError } from "../../wire/mod.ts";
+import type { Access } from "../access/access.ts";
+import type { Caller } from "../access/caller.ts";
+import { spaceOf } from "../group.ts";
+import type { PeerLinks } from "./peer_links.ts";
+
+/** A host of a space may forward a request once more, to its leader. A leader may not. */
+export type ForwardTarget = "host" | "leader";
+
+export interface ForwardedRequest {
+  /** Completes "Cannot …" in error messages. */
+  readonly action: string;
+  readonly group: GroupId;
+  readonly caller: Caller;
+  readonly deadline: number;
+  readonly forwardedTo: ForwardTarget | undefined;
+  readonly method: string;
+  /** The path and query as they are for the space `default`. */
+  readonly path: string;
+  readonly headers?: Readonly<Record<string, string>>;
+  readonly body?: Uint8Array<ArrayBuffer>;
+}
+
+export interface PeerResponse {
+  readonly status: number;
+  readonly headers: Readonly<Record<string, string>>;
+  /** A stream if the length is not known in advance. The deadline does not apply to reading it. */
+  readonly body: Uint8Array<ArrayBuffer> | ReadableStream<Uint8Array>;
+  /** Null unless the status is 400 or higher. */
+  readonly error: ProaError | null;
+}
+
+export interface PeerHttpOptions {
+  readonly node: NodeService;
+  readonly clock: Clock;
+  readonly access: Access;
+  readonly links: PeerLinks | null;
+  readonly security: Security;
+}
+
+/** The status with which a node rejects a forwarded request for a space that it does not host. */
+export const misdirected = 421;
+
+const hopHeader = "x-proa-hops";
+const hopValues = { host: "0", leader: "1" } as const;
+const connectionHeaders = new Set(["connection", "content-length", "date", "keep-alive", "transfer-encoding"]);
+
+/** The role in which another node addressed this one; undefined if the request comes directly from a client. */
+export function forwardTargetOf(headers: ServerRequest["headers"]): ForwardTarget | undefined {
+  const value = headers.get(hopHeader);
+  if (value === null) return undefined;
+  return value === hopValues.host ? "host" : "leader";
+}
+
+export class PeerHttp {
+  constructor(private readonly options: PeerHttpOptions) {}
+
+  /** Sends `request` on behalf of its caller. Returns NO_LEADER or OUTCOME_UNKNOWN if `server` does not respond. */
+  async forward(server: Server, role: ForwardTarget, request: ForwardedRequest): Promise<PeerResponse | ProaError> {
+    const { node, clock, access } = this.options;
+    const { action, group, method, body, deadline } = request;
+    const headers = {
+      ...request.headers,
+      [hopHeader]: hopValues[role],
+      "x-proa-timeout-ms": String(Math.max(1, Math.ceil(deadline - clock.now()))),
+      ...access.headersFor(request.caller),
+    };
+    const abort = new AbortController();
+    const cancel = clock.at(deadline, () => abort.abort(new DOMException("timed out", "TimeoutError")));
+    try {
+      const path = pathInSpace(request.path, spaceOf({ node, group }));
+      return await receive(
+        await this.fetch(server, path, { method, headers, ...(body && { body }), signal: abort.signal }),
+        action,
+      );
+    } catch (cause) {
+      const { sent, reason } = classifyFetchFailure(cause);
+      const code = sent === "no" || method === "GET" || method === "HEAD" ? "NO_LEADER" : "OUTCOME_UNKNOWN";
+      return new ProaError(code, `Cannot ${action}: the ${role}, node ${server.id}, did not answer (${reason})`, {
+        hint: "proa cluster status",
+        cause,
+      });
+    } finally {
+      cancel();
+    }
+  }
+
+  /** Reads JSON from `server` itself, on behalf of this node. Returns null after an error or a timeout. */
+  async get(server: Server, path: string, timeoutMs: number): Promise<unknown> {
+    const headers = { [hopHeader]: hopValues.leader, ...this.options.access.headersFor() };
+    try {
+      const response = await this.fetch(server, path, {
+        method: "GET",
+        headers,
+        signal: AbortSignal.timeout(Math.ceil(timeoutMs)),
+      });
+      const json: unknown = await response.json();
+      return response.ok ? json : null;
+    } catch {
+      return null; // the node is down or unreachable, or another program has the port
+    }
+  }
+
+  /** Resolves when the response begins. Rejects as `fetchOnce` does. */
+  fetch({ id, service }: Server, path: string, request: Omit<SingleRequest, "tls">): Promise<Response> {
+    const { links, security } = this.options;
+    const send = async (): Promise<Response> =>
+      fetchOnce(`http://${service}${path}`, { ...request, tls: await security.materialFor(service) });
+    return links === null ? send() : links.ask(id, send);
+  }
+}
+
+async function receive(response: Response, action: string): Promise<PeerResponse> {
+  const { status } = response;
+  const headers = Object.fromEntries([...response.headers].filter(([name]) => !connectionHeaders.has(name)));
+  if (response.ok && response.body !== null && !response.headers.has("content-length"))
+    return { status, headers, body: response.body, error: null };
+  const body = new Uint8Array(await response.arrayBuffer());
+  return { status, headers, body, error: status < 400 ? null : errorOf(response, body, action) };
+}
+
+/** Restores the error of the other node, with its exit code and its advice to retry. */
+function errorOf({ status, headers }: Response, body: Uint8Array, action: string): ProaError {
+  const json = parseJson(body);
+  const fields = isRecord(json) ? json["error"] : null;
+  if (!isRecord(fields))
+    return new ProaError("OUTCOME_UNKNOWN", `Cannot ${action}: another node responded with status ${status}`);
+  const { code, message, exit, applied, tried, hint, revision } = decodeError(body);
+  return new ProaError(code, message, {
+    applied,
+    tried,
+    passing: headers.has("retry-after"),
+    final: fields["exit"] !== exit,
+    ...(hint !== undefined && { hint }),
+    ...(revision !== undefined && { revision }),
+  });
+}

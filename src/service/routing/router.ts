@@ -1,0 +1,451 @@
+/**
+ * Takes an authorized request to the node that can run it: this node, the leader, or a host of the space. Reads, writes
+ * and watches travel as `/rpc` frames; administrative calls and streams travel as HTTP requests. The router retries
+ * only requests that certainly had no effect, so nothing runs twice (rules C2 and C4).
+ */
+import type { Rules } from "../../auth/rules.ts";
+import type { RpcOutcome } from "../../client/rpc/connection.ts";
+import type { Security } from "../../client/security.ts";
+import { ByteReader } from "../../lib/byte_reader.ts";
+import { ByteWriter } from "../../lib/byte_writer.ts";
+import { Deadlines } from "../../lib/deadlines.ts";
+import { CorruptError, ProaError } from "../../lib/errors.ts";
+import type {
+  Clock,
+  GroupView,
+  NodeService,
+  ReadOutcome,
+  Refusal,
+  RefusalReason,
+  WriteOutcome,
+} from "../../node/mod.ts";
+import type { GroupId, NodeId } from "../../raft/mod.ts";
+import { areOutdated, type RpcRequest, writeChanges } from "../../wire/mod.ts";
+import type { Access } from "../access/access.ts";
+import { stranger } from "../access/caller.ts";
+import { heldError, type HeldReason, readTimeoutError, refusalError, unknownError } from "../errors.ts";
+import type { ServiceLimits } from "../limits.ts";
+import { propose } from "../propose.ts";
+import {
+  failed,
+  type OnOutcome,
+  type ServiceOutcome,
+  type ServiceRequest,
+  skipResponse,
+  type WatchPoll,
+} from "../request.ts";
+import { LeaderConnections } from "./leader_connections.ts";
+import { PageReports } from "./page_reports.ts";
+import { type ForwardedRequest, type ForwardTarget, misdirected, PeerHttp, type PeerResponse } from "./peer_http.ts";
+import type { PeerLinks } from "./peer_links.ts";
+
+export interface RouterOptions {
+  readonly node: NodeService;
+  readonly clock: Clock;
+  readonly limits: ServiceLimits;
+  readonly access: Access;
+  /** Injects faults into requests between nodes; null in production. */
+  readonly links: PeerLinks | null;
+  readonly security: Security;
+}
+
+/** `policyChanged`: the request had no effect, and must be authorized again. */
+export type RouteOutcome = ServiceOutcome | { readonly kind: "policyChanged" };
+
+export type RemoteView = Pick<GroupView, "term" | "leader" | "revision" | "appliedIndex">;
+
+type Frame = Omit<ServiceRequest, "kind"> & Pick<RpcRequest, "kind">;
+
+interface Pending {
+  readonly request: ServiceRequest;
+  /** The access policy under which the request was authorized. */
+  readonly rules: Rules;
+  readonly done: (outcome: RouteOutcome) => void;
+  readonly deadline: number;
+  /** Whether the request waits for this node, for a leader to appear, or for another node. */
+  phase: "local" | "held" | "forwarded" | "ended";
+  /** Whether a log entry may own the bytes of the request. */
+  proposed: boolean;
+  heldReason: HeldReason;
+  /** How many hosts were tried, if this node does not host the group. */
+  hostsTried: number;
+  /** Whether the request counts towards the limits on held requests. */
+  counted: boolean;
+}
+
+/** More than the number of groups that can exist at once. */
+const remoteViewsMax = 10_000;
+
+const noLeader: HeldReason = { kind: "refused", reason: "noLeader" };
+
+export class Router {
+  /** Also carries the requests that this node sends on its own behalf. */
+  readonly http: PeerHttp;
+  private readonly connections: LeaderConnections;
+  private readonly deadlines: Deadlines<Pending>;
+  private readonly stopListening: () => void;
+  private readonly pages: PageReports;
+  /** What hosts last reported about the groups that this node does not host. */
+  private readonly remoteViews = new Map<GroupId, RemoteView>();
+  /** In order of arrival. */
+  private readonly held = new Set<Pending>();
+  private countedRequests = 0;
+  private countedBytes = 0;
+  private cancelRetryTimer: (() => void) | null = null;
+  private retryDeferred = false;
+  private stopping = false;
+  private pendingCount = 0;
+  /** Called when the last pending request ends; null while new requests are accepted. */
+  private onDrained: (() => void) | null = null;
+
+  constructor(private readonly options: RouterOptions) {
+    this.http = new PeerHttp(options);
+    this.connections = new LeaderConnections(options);
+    this.pages = new PageReports(options, this.connections);
+    this.deadlines = new Deadlines(options.clock, (pending) => this.onExpired(pending));
+    this.stopListening = options.node.onChange((group) => {
+      this.pages.follow(group);
+      this.deferRetry();
+    });
+  }
+
+  /** Runs a read or write, and holds it while there is no leader. `done` is called exactly once, by `deadline`. */
+  route(request: ServiceRequest, rules: Rules, deadline: number, done: Pending["done"]): void {
+    const pending: Pending = {
+      request,
+      rules,
+      done,
+      deadline,
+      phase: "local",
+      heldReason: noLeader,
+      counted: false,
+      proposed: false,
+      hostsTried: 0,
+    };
+    this.deadlines.add(pending);
+    this.pendingCount++;
+    if (this.isStopping) this.refuse(pending, "stopping", null);
+    else this.attempt(pending);
+  }
+
+  /** Polls the hosts of a group that this node does not host, until one responds. Returns a function that cancels. */
+  poll(group: GroupId, { query, caller, hops = 0, ...poll }: WatchPoll, done: OnOutcome): () => void {
+    const writer = new ByteWriter();
+    writeChanges(writer, query);
+    const timeoutMs = Math.min(poll.timeoutMs, this.options.limits.timeoutMsMax);
+    const frame: Frame = {
+      kind: "watch",
+      consistency: "stale",
+      group,
+      hops,
+      timeoutMs,
+      count: 1,
+      body: writer.take(),
+      caller,
+    };
+    const hosts = [...this.targets(group, hops === 0 ? undefined : "host")];
+    let isCancelled = false;
+    const tryNext = (reason: string): void => {
+      const host = hosts.shift();
+      if (host === undefined)
+        return done(failed(new ProaError("NO_LEADER", `Cannot watch: ${reason}`, { hint: "proa space show" })));
+      this.send(host, frame, (outcome) => {
+        if (isCancelled) return;
+        if (outcome.kind === "done") done({ ...outcome.response, kind: "done" });
+        else if (outcome.kind === "refused" && retryReason(outcome.error) === null) done(failed(outcome.error));
+        else tryNext(`node ${host}: ${outcome.kind === "refused" ? outcome.error.message : outcome.reason}`);
+      });
+    };
+    tryNext("no known node hosts the space");
+    return () => {
+      isCancelled = true;
+    };
+  }
+
+  /** Sends an HTTP request to the leader, or to a host if this node is none. Rejects with NO_LEADER or OUTCOME_UNKNOWN. */
+  async forward(request: ForwardedRequest): Promise<PeerResponse> {
+    const { node } = this.options;
+    const role = node.hosts(request.group) ? "leader" : "host";
+    let failure = new ProaError("NO_LEADER", `Cannot ${request.action}: no ${role} of the space is known`, {
+      hint: "try again, or see proa cluster status",
+    });
+    for (const id of this.targets(request.group, request.forwardedTo)) {
+      const server = node.servers.find((other) => other.id === id);
+      const response = server === undefined ? null : await this.http.forward(server, role, request);
+      if (response instanceof ProaError) failure = response;
+      else if (response !== null && response.status !== misdirected) return response;
+      if (failure.applied === "unknown") break;
+    }
+    throw failure;
+  }
+
+  /** The state of a group; if this node does not host the group, as a host last reported it. */
+  viewOf(group: GroupId): RemoteView {
+    const { node } = this.options;
+    if (node.hosts(group)) return node.view(group);
+    const [leader = null] = node.whereIs(group);
+    return this.remoteViews.get(group) ?? { term: 0, leader, revision: 0, appliedIndex: 0 };
+  }
+
+  get isStopping(): boolean {
+    return this.stopping || this.onDrained !== null;
+  }
+
+  /** Refuses new requests, which other nodes may still take. Resolves once all others are answered; {@link stop} ends them. */
+  drain(): Promise<void> {
+    return new Promise((resolve) => {
+      this.onDrained = resolve;
+      if (this.pendingCount === 0) resolve();
+    });
+  }
+
+  /** Ends every request: what was proposed or forwarded as unknown, the rest as not applied. */
+  stop(): void {
+    this.stopping = true;
+    this.stopListening();
+    this.pages.stop();
+    this.cancelRetryTimer?.();
+    this.connections.close();
+    for (const pending of this.deadlines.clear()) {
+      const mayBeProposed = pending.phase === "local" && pending.request.kind === "write";
+      if (mayBeProposed) this.fail(pending, unknownError({ kind: "stopping" }));
+      else this.refuse(pending, "stopping", null);
+    }
+  }
+
+  /** The nodes to try, best first. Only the first node of a request looks for a host, and a leader is the last hop. */
+  private targets(group: GroupId, forwardedTo: ForwardTarget | undefined): readonly NodeId[] {
+    const { node } = this.options;
+    if (!node.hosts(group)) return forwardedTo === undefined ? node.whereIs(group) : [];
+    const { leader } = node.view(group);
+    return leader === null || forwardedTo === "leader" ? [] : [leader];
+  }
+
+  private send(to: NodeId, { caller = stranger, ...frame }: Frame, done: (outcome: RpcOutcome) => void): void {
+    const { access, node } = this.options;
+    const proof = access.proofOf(caller);
+    this.connections.forward(to, { ...frame, hops: frame.hops + 1, ...(proof !== null && { proof }) }, (outcome) => {
+      if ("response" in outcome && !node.hosts(frame.group)) {
+        const { term, leader, revision, appliedIndex } = outcome.response;
+        if (this.remoteViews.size > remoteViewsMax) this.remoteViews.clear(); // most of those groups were removed
+        this.remoteViews.set(frame.group, { term, leader, revision, appliedIndex });
+      }
+      done(outcome);
+    });
+  }
+
+  private attempt(pending: Pending): void {
+    const { request } = pending;
+    const { group, body, count, consistency } = request;
+    const { node, access } = this.options;
+    if (access.rules !== pending.rules) return this.end(pending, { kind: "policyChanged" });
+    if (!node.hosts(group)) return this.forwardToHost(pending);
+    pending.phase = "local";
+    if (request.kind === "read")
+      return node.read(group, { queries: body, count, consistency }, (outcome) => this.onRead(pending, outcome));
+    const proposal = pending.proposed ? { ...request, inFrame: false } : request;
+    pending.proposed = true;
+    const error = propose(this.options, proposal, (outcome) => this.onWritten(pending, outcome));
+    if (error !== null) this.fail(pending, error);
+  }
+
+  private onWritten(pending: Pending, outcome: WriteOutcome): void {
+    if (pending.phase !== "local") return; // timed out
+    if (outcome.kind === "notApplied") this.onRefused(pending, outcome);
+    else if (outcome.kind === "unknown") this.fail(pending, unknownError({ kind: outcome.reason }));
+    else if (areOutdated(outcome.results)) this.end(pending, { kind: "policyChanged" });
+    else this.end(pending, { kind: "done", body: outcome.results, appliedIndex: outcome.index });
+  }
+
+  private onRead(pending: Pending, outcome: ReadOutcome): void {
+    if (pending.phase !== "local") return; // timed out
+    if (outcome.kind !== "answered") this.onRefused(pending, outcome);
+    else this.end(pending, { kind: "done", body: outcome.answers, appliedIndex: outcome.appliedIndex });
+  }
+
+  /** The request had no effect, so it may be forwarded or held. */
+  private onRefused(pending: Pending, { reason, leader }: Refusal): void {
+    if (!mayWait(pending.request, reason)) this.refuse(pending, reason, leader);
+    else if (reason === "notLeader" && leader !== null && leader !== this.options.node.id)
+      this.forwardTo(pending, leader);
+    else this.hold(pending, { kind: "refused", reason });
+  }
+
+  /** Tries a different host on each attempt, because a host may be down. */
+  private forwardToHost(pending: Pending): void {
+    const hosts = this.options.node.whereIs(pending.request.group);
+    const host = hosts[pending.hostsTried++ % hosts.length];
+    if (host === undefined) this.hold(pending, noLeader);
+    else this.forwardTo(pending, host);
+  }
+
+  private forwardTo(pending: Pending, leader: NodeId): void {
+    const { clock, limits } = this.options;
+    const { request } = pending;
+    const remainingMs = Math.floor(pending.deadline - clock.now());
+    if (request.hops >= limits.hopsMax) return this.fail(pending, tooManyHops(request.hops));
+    if (remainingMs < 1 || !this.count(pending)) return this.hold(pending, pending.heldReason);
+    pending.phase = "forwarded";
+    this.deadlines.delete(pending); // the connection keeps the time from here on: it knows whether the request has left
+    this.send(leader, { ...request, timeoutMs: remainingMs }, (outcome) => {
+      this.onForwarded(pending, leader, outcome);
+    });
+  }
+
+  private onForwarded(pending: Pending, leader: NodeId, outcome: RpcOutcome): void {
+    switch (outcome.kind) {
+      case "done": {
+        const { body, appliedIndex } = outcome.response;
+        if (isWhole(pending.request, body)) this.end(pending, { kind: "done", body, appliedIndex });
+        else this.onLost(pending, leader, "its answer is damaged");
+        return;
+      }
+      case "lost":
+        this.onLost(pending, leader, outcome.reason);
+        return;
+      case "notSent":
+        this.deadlines.add(pending);
+        this.hold(pending, { kind: "unreachable", leader, why: outcome.reason });
+        return;
+      case "refused": {
+        const { response, error } = outcome;
+        if (response.status === "unknown" && error.applied === "no") {
+          return this.onLost(pending, leader, "its answer contradicts itself");
+        }
+
+        const reason = response.status === "notApplied" ? retryReason(error) : null;
+        if (reason === null || !mayWait(pending.request, reason)) return this.fail(pending, error);
+        this.deadlines.add(pending);
+        this.hold(pending, { kind: "refused", reason });
+      }
+    }
+  }
+
+  /** The outcome is unknown. A read is sent again; a write never is. */
+  private onLost(pending: Pending, leader: NodeId, why: string): void {
+    if (pending.request.kind === "write") return this.fail(pending, unknownError({ kind: "connection", leader, why }));
+    this.deadlines.add(pending);
+    this.hold(pending, { kind: "unreachable", leader, why });
+  }
+
+  /** Holds a request until the group changes. Only the first node of a request waits; later hops fail at once. */
+  private hold(pending: Pending, reason: HeldReason): void {
+    pending.heldReason = reason;
+    const refusal = reason.kind === "refused" ? reason.reason : "noLeader";
+    if (this.stopping) return this.refuse(pending, "stopping", null);
+    if (pending.request.hops > 0) return this.refuse(pending, refusal, null);
+    if (!this.count(pending)) return this.refuse(pending, "overloaded", null);
+    pending.phase = "held";
+    this.held.add(pending);
+    this.cancelRetryTimer ??= this.options.clock.at(this.options.clock.now() + this.options.limits.retryMs, () => {
+      this.cancelRetryTimer = null;
+      this.retry();
+    });
+  }
+
+  /** Later, because the node may be in the middle of the change that it announces. */
+  private deferRetry(): void {
+    if (this.retryDeferred || this.held.size === 0) return;
+    this.retryDeferred = true;
+    this.options.clock.defer(() => {
+      this.retryDeferred = false;
+      this.retry();
+    });
+  }
+
+  private retry(): void {
+    const held = [...this.held];
+    this.held.clear();
+    for (const pending of held) {
+      if (pending.phase === "held") this.attempt(pending);
+    }
+  }
+
+  private onExpired(pending: Pending): void {
+    const { node } = this.options;
+    const { kind, timeoutMs, group } = pending.request;
+    if (pending.phase === "held") this.fail(pending, heldError(kind, pending.heldReason, timeoutMs));
+    else if (kind === "write") this.fail(pending, unknownError({ kind: "timeout", timeoutMs }));
+    else {
+      const leader = node.hosts(group) ? node.view(group).leader : null;
+      this.fail(pending, readTimeoutError({ id: leader, isSelf: leader === node.id }, timeoutMs));
+    }
+  }
+
+  /** Whether there is room to keep the request here. */
+  private count(pending: Pending): boolean {
+    if (pending.counted) return true;
+    const { heldRequestsMax, heldBytesMax } = this.options.limits;
+    const bytes = this.countedBytes + pending.request.body.length;
+    if (this.countedRequests >= heldRequestsMax || bytes > heldBytesMax) return false;
+    pending.counted = true;
+    this.countedRequests++;
+    this.countedBytes = bytes;
+    return true;
+  }
+
+  private refuse(pending: Pending, reason: RefusalReason, leader: NodeId | null): void {
+    this.fail(pending, refusalError(pending.request.kind, { reason, leader }, this.options.node));
+  }
+
+  private fail(pending: Pending, error: ProaError): void {
+    this.end(pending, { kind: "failed", error });
+  }
+
+  private end(pending: Pending, outcome: RouteOutcome): void {
+    if (pending.phase === "held") this.held.delete(pending);
+    if (pending.counted) {
+      this.countedRequests--;
+      this.countedBytes -= pending.request.body.length;
+    }
+    pending.phase = "ended";
+    this.deadlines.delete(pending);
+    this.pendingCount--;
+    pending.done(outcome);
+    if (this.pendingCount === 0) this.onDrained?.();
+  }
+}
+
+function mayWait({ waitsIfOverloaded }: ServiceRequest, reason: RefusalReason): boolean {
+  return reason === "overloaded" ? waitsIfOverloaded === true : reason !== "stopping" && reason !== "removed";
+}
+
+/** Whether `body`, which another node sent, holds a result or an answer for all that was asked, and nothing else. */
+function isWhole({ kind, count }: ServiceRequest, body: Uint8Array): boolean {
+  try {
+    const reader = new ByteReader(body);
+    for (let i = 0; i < count; i++) skipResponse(reader, kind);
+    return reader.remaining === 0;
+  } catch (error) {
+    if (!(error instanceof CorruptError)) throw error;
+    return false;
+  }
+}
+
+/** Why another node or a later attempt may succeed after `error`; null if the error is final. */
+function retryReason(error: ProaError): RefusalReason | null {
+  switch (error.code) {
+    case "NOT_LEADER":
+    case "NO_LEADER":
+    case "TOO_MANY_HOPS":
+    case "STOPPING":
+    case "REMOVED":
+      return "noLeader";
+    case "OVERLOADED":
+      return "overloaded";
+    case "TRANSFERRING":
+      return "transferring";
+    default:
+      return null;
+  }
+}
+
+function tooManyHops(hops: number): ProaError {
+  return new ProaError(
+    "TOO_MANY_HOPS",
+    `Cannot ask the leader: ${hops} nodes handed the request on and none of them leads`,
+    {
+      hint: "a leader was just elected or lost: try again",
+    },
+  );
+}

@@ -1,0 +1,38 @@
+/** Checks the format and the limits of a request before anything else reads its bytes. */
+import type { NodeService } from "../node/mod.ts";
+import type { GroupId } from "../raft/mod.ts";
+import { type CommandLimits, levelOf, refused, type Refused, validateCommands, validateQueries } from "../wire/mod.ts";
+import { groupZero } from "./group.ts";
+import type { ServiceLimits } from "./limits.ts";
+import type { ServiceRequest } from "./request.ts";
+
+export class Validator {
+  /** Indexed by feature level. Only the space `default` accepts commands that change the cluster. */
+  private readonly byLevel: { readonly cluster: CommandLimits; readonly spaces: CommandLimits }[] = [];
+
+  constructor(
+    private readonly node: NodeService,
+    private readonly limits: ServiceLimits,
+  ) {}
+
+  /** Why `request` is invalid at feature level `level`, which defaults to the agreed level; null if it is valid. */
+  check({ kind, body, count, group, isFromLeader }: ServiceRequest, level?: number): Refused | null {
+    if (isFromLeader === true) return null;
+    const check = kind === "write" ? validateCommands(body, this.commandLimits(group, level)) : validateQueries(body);
+    if (!check.ok) return check;
+    if (check.count !== count)
+      return refused("INVALID_REQUEST", `Cannot ${kind}: the request announces ${count} and holds ${check.count}`);
+    const { queriesMax } = this.limits;
+    if (kind === "write" || count <= queriesMax) return null;
+    return refused("TOO_LARGE", `Cannot read: the request holds ${count} queries, the limit is ${queriesMax}`);
+  }
+
+  private commandLimits(group: GroupId, level = this.node.view(groupZero).level): CommandLimits {
+    let known = this.byLevel[level];
+    if (known === undefined) {
+      const spaces = { valueBytesMax: this.limits.valueBytesMax, comparesRanges: level >= levelOf.ranges };
+      this.byLevel[level] = known = { spaces, cluster: { ...spaces, level } };
+    }
+    return group === groupZero ? known.cluster : known.spaces;
+  }
+}

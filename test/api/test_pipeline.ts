@@ -1,0 +1,15 @@
+/** The pipeline and the router of one node of a `TestCluster`, without any port. */
+import { plainHttp } from "../../src/client/security.ts";
+import { Access } from "../../src/service/access/access.ts";
+import { defaultServiceLimits, type ServiceLimits } from "../../src/service/limits.ts";
+import { Pipeline } from "../../src/service/pipeline.ts";
+import { Router } from "../../src/service/routing/router.ts";
+import type { TestCluster } from "../node/cluster.ts";
+
+export function pipelineOf(cluster: TestCluster, id: number, limits: Partial<ServiceLimits> = {}) {
+  const base = { node: cluster.node(id), clock: cluster.clock, limits: { ...defaultServiceLimits, ...limits } };
+  const access = new Access(base);
+  const router = new Router({ ...base, access, links: null, security: plainHttp });
+  const raiseLevel = () => Promise.reject(new Error("this test must not need a higher feature level"));
+  return { router, pipeline: new Pipeline({ ...base, access, router, raiseLevel }) };
+}
