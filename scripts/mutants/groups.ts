@@ -26,6 +26,11 @@ export const groupsMutants: readonly Mutant[] = [
     find: "this.state.spaces = Spaces.decode(new ByteReader(reader.bytes(length)));",
     replace: "Spaces.decode(new ByteReader(reader.bytes(length)));",
   }),
+  mutant("node is removed before its spaces have moved", {
+    file: "src/node/removals.ts",
+    find: "if (!mustDemote) return",
+    replace: "if (blockers.length === 0) return",
+  }),
   mutant("removed group is founded again", {
     file: "src/node/hosted_groups.ts",
     find: "return this.zero.group.machine.appliedIndex >= this.droppedAt;",

@@ -107,6 +107,7 @@ export class HostedGroups {
     this.followed = directory;
     const gone = [...this.groups.keys()].filter((group) => directory.wasRemoved(group));
     if (gone.length > 0) this.drop(gone);
+    if (this.isLeaving) return; // a space that raced with the removal must not accept writes on this node (rule G5)
     const founded = directory.list.filter(({ id, founders }) => !this.has(id) && founders.includes(this.config.id));
     this.open(founded.map(({ id, founders }) => ({ group: id, bootstrap: newMembership({ voters: founders }) })));
     for (const { id, founders } of founded)
@@ -120,6 +121,13 @@ export class HostedGroups {
 
   private get directory(): Spaces {
     return this.zero.group.machine.store.spaces;
+  }
+
+  /** Whether the removal of this node from the cluster is committed, if only as a joint configuration. */
+  private get isLeaving(): boolean {
+    const { id, isRemoved, committedMembership } = this.zero.group.raft.view;
+    const { voters, outgoing, learnersNext } = committedMembership;
+    return isRemoved || (outgoing.includes(id) && !voters.includes(id) && !learnersNext.includes(id));
   }
 
   /** Whether the directory knows of every group that this node has dropped (rule G1). */

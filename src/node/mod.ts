@@ -28,3 +28,5 @@ export type { NodePorts } from "./ports.ts";
 export { defaultLimits, type NodeLimits, smallMemoryLimits } from "./options.ts";
 export type { GroupView, NodeService, OpenImage } from "./service.ts";
 export type { NodeStatus } from "./status.ts";
+export type { Blocker, GuardedChange, GuardedOutcome } from "./removals.ts";
+export type { SpaceVoters } from "./space_reconciler.ts";

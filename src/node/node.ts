@@ -29,6 +29,8 @@ import type { NodePorts } from "./ports.ts";
 import { Pulses } from "./node_heartbeats.ts";
 import type { GroupView, NodeService, OpenImage } from "./service.ts";
 import { type NodeMetrics, nodeMetrics } from "./metrics.ts";
+import { type GuardedChange, type GuardedOutcome, Removals } from "./removals.ts";
+import { SpaceReconciler, type SpaceVoters } from "./space_reconciler.ts";
 import { SpaceKeeper } from "./space_keeper.ts";
 import { type NodeStatus, nodeStatus } from "./status.ts";
 import type { StoreMachine } from "./store_machine.ts";
@@ -44,6 +46,8 @@ export class Node implements NodeService {
   private readonly turns: Turns;
   private readonly pulses: Pulses;
   private readonly keeper: SpaceKeeper;
+  private readonly reconciler: SpaceReconciler;
+  private readonly removals: Removals;
   /** Whether there is or was another group than that of `default`. */
   private hasSpaces = false;
   /** The servers of the configuration that they were last asked for in: asked for with each pulse. */
@@ -74,6 +78,7 @@ export class Node implements NodeService {
         this.groups.follow();
         if (!this.hasSpaces) return;
         this.keeper.onTurned(groups);
+        this.reconciler.onTurned(groups);
         this.pulses.start();
         this.keeper.start();
       },
@@ -112,6 +117,12 @@ export class Node implements NodeService {
       ...{ self: this.id, clock, random: ports.random, groups: this.groups },
       wake: (hosted) => this.turns.wake(hosted),
       isThere: (id) => this.pulses.isThere(id),
+    });
+    this.reconciler = new SpaceReconciler({ clock, groups: this.groups, wake: (hosted) => this.turns.wake(hosted) });
+    this.removals = new Removals({
+      clock,
+      zero: this.groups.zero,
+      change: (request, plan, done) => this.changeMembership(groupZero, request, { plan }, done),
     });
     transport.onMessage = (message) => {
       if (message.kind === "Pulse") this.pulses.receive(message);
@@ -225,6 +236,7 @@ export class Node implements NodeService {
   }
 
   write(group: GroupId, request: WriteRequest, done: (outcome: WriteOutcome) => void): void {
+    if (group === groupZero) this.removals.onWrite(request.commands);
     this.groupOf(group).write(request, done);
     this.turns.wake(this.groups.of(group));
   }
@@ -251,6 +263,14 @@ export class Node implements NodeService {
   ): void {
     this.groupOf(group).changeMembership({ request, servers: this.servers, plan }, this.clock.now(), done);
     this.turns.wake(this.groups.of(group));
+  }
+
+  changeClusterMembers(change: GuardedChange, done: (outcome: GuardedOutcome) => void): void {
+    this.removals.step(change, done);
+  }
+
+  confirmSpaceVoters(done: (voters: SpaceVoters) => void): void {
+    this.reconciler.confirmVoters(done);
   }
 
   openImage(group: GroupId): OpenImage | null {
@@ -288,6 +308,7 @@ export class Node implements NodeService {
     this.turns.stop();
     this.pulses.stop();
     this.keeper.stop();
+    this.reconciler.stop();
     this.groups.stop();
     this.notify(groupZero);
   }

@@ -14,6 +14,8 @@ import type {
   WriteRequest,
 } from "../replica/mod.ts";
 import type { NodeMetrics } from "./metrics.ts";
+import type { GuardedChange, GuardedOutcome } from "./removals.ts";
+import type { SpaceVoters } from "./space_reconciler.ts";
 import type { NodeStatus } from "./status.ts";
 
 export interface NodeService {
@@ -63,6 +65,10 @@ export interface NodeService {
     options: { readonly plan: boolean },
     done: (outcome: MembershipOutcome) => void,
   ): void;
+  /** Like {@link changeMembership} for `default`, but never removes a node that a space depends on. See removals.ts. */
+  changeClusterMembers(change: GuardedChange, done: (outcome: GuardedOutcome) => void): void;
+  /** The committed voters of the spaces that this node leads, each confirmed by a quorum after this call. */
+  confirmSpaceVoters(done: (voters: SpaceVoters) => void): void;
   /**
    * Opens an image of the whole state that this node has applied, at once; the caller closes it. Null where nothing of a
    * cluster is known yet, and while {@link GroupView.isApplying}.

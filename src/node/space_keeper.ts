@@ -1,6 +1,6 @@
 /**
- * What the leaders of spaces do of their own accord: bring the members of their groups in line with the directory, and spread leadership over
- * the nodes. Every node looks after the groups that it leads; nobody has an overview that could be out of date.
+ * Spreads the leadership of spaces over the nodes. Each node decides for the groups that it leads; there is no
+ * coordinator whose view could be outdated.
  *
  * A look touches only groups that had a turn since the last one, unless the directory or the cluster has changed: a thousand that rest would
  * cost more than all else that an idle node does.
@@ -10,7 +10,6 @@ import type { Spaces } from "../kv/mod.ts";
 import { type GroupId, type Index, type Membership, membersOf, type Millis, type NodeId } from "../raft/mod.ts";
 import type { Clock, HostedGroup } from "../replica/mod.ts";
 import { groupZero, type HostedGroups } from "./hosted_groups.ts";
-import { nextMembers } from "./space_members.ts";
 
 /** How often a node looks after the spaces that it leads. Milliseconds. */
 const lookMs = 1000;
@@ -98,25 +97,7 @@ export class SpaceKeeper {
     this.directory = spaces;
     this.cluster = cluster;
     this.measure(looked, now);
-    for (const hosted of looked) this.followDirectory(hosted, { spaces, cluster }, now);
     if (this.isUneven) this.balance(cluster, now);
-  }
-
-  /** Takes the next step towards the members that a group should have. */
-  private followDirectory(
-    hosted: HostedGroup,
-    { spaces, cluster }: { readonly spaces: Spaces; readonly cluster: Membership },
-    now: Millis,
-  ): void {
-    const space = spaces.byId(hosted.id);
-    const { raft } = hosted.group;
-    if (space === null || hosted.isGone || raft.view.role.kind !== "leader") return;
-    const target = raft.leadsAndKnows ? nextMembers(space, raft.view.membership, cluster) : null;
-    if (raft.leadsAndKnows && target === null) return;
-    this.stirred.add(hosted); // where it is refused, the next look tries again
-    if (target === null) return;
-    raft.changeMembership(target, now);
-    this.ports.wake(hosted);
   }
 
   /** Hands over all that this node leads: it has left the cluster, whose nodes neither reach it any more nor tell it whom the spaces want. */

@@ -9,8 +9,8 @@ export type MembershipRequest =
   | { readonly kind: "promote"; readonly id: NodeId }
   /** A voter or learner leaves for good. */
   | { readonly kind: "remove"; readonly id: NodeId }
-  /** Exactly these vote, all at once; other voters leave for good, other learners stay. */
-  | { readonly kind: "set"; readonly voters: readonly NodeId[] };
+  /** Replaces all voters at once. Former voters are removed, or become learners with `demote`. Other learners stay. */
+  | { readonly kind: "set"; readonly voters: readonly NodeId[]; readonly demote?: boolean };
 
 /** The ends of a change. */
 export type MembershipOutcome =
@@ -53,7 +53,8 @@ export function targetOf(
     case "set": {
       if (strangers.length > 0) return { reason: "unknownNode", nodes: strangers };
       const wanted = request.kind === "set" ? request.voters : [...new Set([...voters, request.id])];
-      return { voters: wanted, learners: learners.filter((id) => !wanted.includes(id)), servers };
+      const staying = request.kind === "set" && request.demote === true ? [...voters, ...learners] : learners;
+      return { voters: wanted, learners: staying.filter((id) => !wanted.includes(id)), servers };
     }
     case "remove": {
       if (strangers.length > 0 && !current.retired.includes(request.id))

@@ -1,9 +1,22 @@
 /** The spaces of a healed cluster: each that has a majority left elects, takes a write, and comes to one state (I12). */
 import type { GroupId } from "../../raft/mod.ts";
+import { check } from "../run/violation.ts";
 import type { Cluster } from "../world/cluster.ts";
 import type { Host } from "../world/host.ts";
 import { type Healed, ProbeWriter } from "./healed.ts";
 import { decides } from "./quorums.ts";
+
+/** Rule G5: every space that holds data keeps a quorum if all removed nodes are wiped now. */
+export function checkNoSpaceStranded({ groups, safety, up }: Cluster): void {
+  const { index, membership } = safety.configurations.current;
+  const { retired } = membership;
+  const directory = up.find(({ node }) => node !== null && node.view(0).appliedIndex >= index)?.node?.spaces;
+  for (const { group, safety: space } of groups.all) {
+    if (directory === undefined || directory.wasRemoved(group) || group === 0 || space.commitIndex === 0) continue;
+    const survives = decides(space.configurations.current.membership, (id) => !retired.includes(id));
+    check(survives, "G5", () => `group ${group} has no quorum without the removed n${retired.join(", n")} (G5)`);
+  }
+}
 
 /** Returns the groups that were proved. */
 export function proveSpaces(

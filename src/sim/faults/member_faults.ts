@@ -1,8 +1,10 @@
 /** Changes of the members in the middle of everything else: machines join, learners are promoted, and anybody may be removed, the leader too. */
-import type { MembershipOutcome, MembershipRequest } from "../../node/mod.ts";
-import type { NodeId } from "../../raft/mod.ts";
+import type { GuardedOutcome, MembershipRequest, SpaceVoters } from "../../node/mod.ts";
+import type { GroupId, NodeId } from "../../raft/mod.ts";
+import { checkNoSpaceStranded } from "../checks/spaces.ts";
 import { between, happens, pick, sample } from "../run/random_draws.ts";
 import type { Cluster } from "../world/cluster.ts";
+import type { Host } from "../world/host.ts";
 import { type Faults, meanGapMs, type Trouble } from "./fault.ts";
 import { check } from "../run/violation.ts";
 
@@ -17,6 +19,7 @@ export const memberFaults = {
     const runsOnMs = timeoutMs * between(random, 2, 20);
     repeat(runsOnMs / 2, () => {
       const { retired } = cluster.safety.configurations.current.membership;
+      checkNoSpaceStranded(cluster);
       const gone = cluster.hosts.filter(({ id }) => retired.includes(id) && happens(random, 0.5));
       for (const host of gone) cluster.retire(host);
     });
@@ -71,10 +74,11 @@ function addition(id: NodeId): MembershipRequest {
 
 /** Asks a node for a change, mostly the leader; `onEnd` is called once no node works on it any more. */
 function ask(
-  { cluster, random }: Trouble,
+  trouble: Trouble,
   change: { readonly number: number; readonly request: MembershipRequest; readonly plan: boolean },
   onEnd: () => void,
 ): void {
+  const { cluster, random } = trouble;
   const { number, request, plan } = change;
   const { requests, trace, leader } = cluster;
   const host = leader !== null && happens(random, 0.8) ? leader : pick(random, cluster.hosts);
@@ -87,21 +91,53 @@ function ask(
   trace.note(number, () => `o${number} asks ${plan ? "whether to " : "to "}${describeRequest(request)} at n${host.id}`);
   const wasSent = host.request(
     (node, answered) => {
-      node.changeMembership(0, request, { plan }, (outcome) => {
+      const done = (outcome: GuardedOutcome): void => {
         answered();
         checkOutcome(cluster, request, outcome);
         end("reason" in outcome ? `${outcome.kind}, ${outcome.reason}` : outcome.kind);
-      });
+        // Like the service, continue until the demoted nodes are gone. A learner's removal affects no quorum.
+        const isLearner = (id: NodeId): boolean => cluster.leader?.state.membership.learners.includes(id) === true;
+        for (const id of "leaving" in outcome && !plan ? outcome.leaving : []) {
+          trouble.after(between(random, 0, trouble.timeoutMs), () => {
+            const next = { kind: "remove", id } as const;
+            if (isLearner(id) && isSurvived(cluster, next))
+              ask(trouble, { number, request: next, plan }, () => undefined);
+          });
+        }
+      };
+      if (!cluster.plan.faults.has("spaces")) return node.changeMembership(0, request, { plan }, done);
+      node.changeClusterMembers({ request, plan, survey: (report) => survey(trouble, host, report) }, done);
     },
     () => end("lost"),
   );
   if (!wasSent) end("not sent");
 }
 
+/** Asks every node for the voters of its spaces, and reports to `asker` whatever has arrived after a random delay. */
+function survey({ cluster, random, timeoutMs }: Trouble, asker: Host, report: (voters: SpaceVoters) => void): void {
+  const confirmed = new Map<GroupId, readonly NodeId[]>();
+  for (const host of cluster.hosts) {
+    host.request(
+      (node, answered) => {
+        answered();
+        node.confirmSpaceVoters((voters) => voters.forEach((ids, group) => confirmed.set(group, ids)));
+      },
+      () => undefined,
+    );
+  }
+  const { node } = asker;
+  const { timeline, plan } = cluster;
+  timeline.after(between(random, 0, timeoutMs), () => {
+    // The liveness checks expect that no change begins after the faults have ended.
+    if (asker.node === node) asker.timer(() => report(timeline.now < plan.faultsMs ? confirmed : new Map()));
+  });
+}
+
 /** The requested change is done. */
-function checkOutcome({ safety }: Cluster, request: MembershipRequest, outcome: MembershipOutcome): void {
+function checkOutcome(cluster: Cluster, request: MembershipRequest, outcome: GuardedOutcome): void {
   if (outcome.kind !== "changed") return;
-  check(safety.configurations.wasCommitted(outcome.after), "M1", () => {
+  checkNoSpaceStranded(cluster);
+  check(cluster.safety.configurations.wasCommitted(outcome.after), "M1", () => {
     return `${describeRequest(request)} is said to be done, and what it led to is not committed (M1)`;
   });
 }

@@ -1,4 +1,4 @@
-/** Spaces that are made and removed while clients use them, on some of the machines or on all. */
+/** Spaces that are created, moved and removed while clients use them, on some of the machines or on all. */
 import { ByteWriter } from "../../lib/byte_writer.ts";
 import { levelOf, type SpaceChange, writeLevel, writeRecordChanges, writeSpaceChange } from "../../wire/mod.ts";
 import { happens, shuffled } from "../run/random_draws.ts";
@@ -16,17 +16,21 @@ export const spaceFaults = {
       const { voters } = leader?.state.membership ?? { voters: [] };
       const isMade = happens(random, 0.6);
       const founders = shuffled(random, voters)
-        .slice(0, happens(random, 0.7) ? voters.length : random.integer(1, voters.length))
+        .slice(0, happens(random, 0.5) ? voters.length : random.integer(1, voters.length))
         .sort((a, b) => a - b);
       const draw = random.next();
+      const pinned = happens(random, 0.4) ? founders : null;
+      const isMoved = happens(random, 0.6);
       leader?.request(
         (node, answered) => {
           const { list } = node.spaces;
           const old = list[Math.floor(draw * list.length)];
           const change: SpaceChange =
             old === undefined || (isMade && list.length < spacesMax)
-              ? { kind: "create", name: `s${++made}`, founders, voters: null, quotaBytes: 0 }
-              : { kind: "remove", id: old.id };
+              ? { kind: "create", name: `s${++made}`, founders, voters: pinned, quotaBytes: 0 }
+              : isMoved
+                ? { kind: "change", id: old.id, voters: pinned }
+                : { kind: "remove", id: old.id };
           const writer = new ByteWriter();
           writeLevel(writer, levelOf.records);
           writeSpaceChange(writer, change);
