@@ -3,7 +3,7 @@ import { PlainClient } from "../net/http/client_connection.ts";
 import { serveHttp } from "../net/http/server.ts";
 import type { ByteStream, Listen, StreamReceiver } from "../net/http/stream.ts";
 import type { HttpServer, ServeOptions } from "../net/http/types.ts";
-import { stopTheProcess } from "../net/http/uncaught.ts";
+import { reportInternalError } from "../net/http/failure_boundary.ts";
 
 type BunSocket = Bun.Socket<BunStream>;
 
@@ -26,7 +26,10 @@ export const listenBun: Listen = ({ hostname, port }, accept) => {
       drain: ({ data }) => data.flush(),
       end: ({ data }) => data.onEnd(),
       close: ({ data }) => data.receiver?.closed(),
-      error: (_socket, error) => void stopTheProcess(error), // what our own handlers threw
+      error(socket, error) {
+        reportInternalError("connection", error); // thrown by a handler above
+        socket.terminate();
+      },
     },
   });
   return { port: listener.port, close: () => listener.stop(false) };
@@ -88,7 +91,9 @@ class BunStream implements ByteStream {
   }
 
   destroy(): void {
-    this.socket.terminate();
+    // `terminate` resets the connection, which discards the output that the kernel still holds.
+    if (this.ending && this.waitingBytes === 0) this.socket.close();
+    else this.socket.terminate();
   }
 
   onEnd(): void {

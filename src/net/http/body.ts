@@ -1,30 +1,34 @@
-/** The body of a request on its way from the connection to the handler: takes its framing off, and holds back a client that sends faster. */
-import { BadRequest } from "./head.ts";
+/** A request body between the connection and its handler: removes the framing and applies backpressure. */
+import { BadRequest, parseField } from "./head.ts";
+import { InputBuffer } from "./input_buffer.ts";
+import { headBytesMax } from "./limits.ts";
 
-/** What is kept of a body that its handler has not taken, before the connection is paused. Bytes. */
+/** Body bytes that the handler has not read, above which the client is paused. */
 const waitingBytesMax = 256 * 1024;
-/** The longest line that says how long a chunk is, and the longest trailer. Bytes. */
+/** The longest chunk size line or trailer line, with its line ending. */
 const lineBytesMax = 8 * 1024;
+const chunkSizeLine = /^([0-9a-f]{1,12})[ \t]*(?:;[\t\x20-\x7e\x80-\xff]*)?$/i;
 
 export interface BodyPort {
-  /** The handler wants the body: a client that asked first may send it. */
+  /** The handler has started to read, so a client that expects "100 Continue" may send. */
   wanted(): void;
   pause(): void;
   resume(): void;
 }
 
+/** Iteration throws {@link BadRequest} if the body is malformed or the client disconnects. */
 export class RequestBody implements AsyncIterable<Uint8Array> {
-  /** Whether all of it has come. */
   complete = false;
-  private readonly chunks: Uint8Array[] = [];
-  private waitingBytes = 0;
+  private readonly waiting = new InputBuffer();
   private wake: (() => void) | null = null;
-  private failure: Error | null = null;
-  private abandoned = false;
-  /** Bytes up to the end of the body, or of the chunk. */
+  private failure: BadRequest | null = null;
+  /** Bytes until the end of the body or of the current chunk. */
   private left: number;
   private chunkState: "none" | "size" | "data" | "dataEnd" | "trailer";
+  private scannedBytes = 0;
+  private trailerBytes = 0;
 
+  /** HTTP/2 has its own framing: it passes an infinite length and calls {@link push}. */
   constructor(
     length: number | "chunked",
     private readonly port: BodyPort,
@@ -34,86 +38,81 @@ export class RequestBody implements AsyncIterable<Uint8Array> {
     this.complete = length === 0;
   }
 
-  /** How much is still to come; infinite where that is unknown. */
+  /** Bytes still to arrive. Infinite if unknown. */
   get missingBytes(): number {
     return this.complete ? 0 : this.chunkState === "none" ? this.left : Infinity;
   }
 
-  /** Takes what belongs to the body, and returns the rest: what follows it, or the beginning of a line that is not whole yet. */
-  take(bytes: Uint8Array): Uint8Array {
-    let rest = bytes;
-    while (!this.complete && rest.length > 0) {
+  /** Consumes the part of `input` that belongs to the body. Throws {@link BadRequest}. */
+  take(input: InputBuffer): void {
+    if (this.failure !== null && this.missingBytes === Infinity) return input.skip(); // the framing is lost
+    while (!this.complete && input.length > 0) {
       if (this.chunkState === "none" || this.chunkState === "data") {
-        const part = rest.subarray(0, this.left);
-        this.push(part);
+        const part = input.take(Math.min(this.left, input.length));
         this.left -= part.length;
-        rest = rest.subarray(part.length);
-        if (this.left === 0 && this.chunkState === "none") this.complete = true;
-        else if (this.left === 0) this.chunkState = "dataEnd";
+        this.push(part, this.left === 0 && this.chunkState === "none");
+        if (this.left === 0 && this.chunkState === "data") this.chunkState = "dataEnd";
         continue;
       }
-      const end = rest.indexOf(10);
-      if (end === -1) {
-        if (rest.length > lineBytesMax) throw new BadRequest(400, "a line of the body is too long");
-        break;
-      }
-      this.readLine(Buffer.from(rest.subarray(0, end)).toString("latin1").replace(/\r$/, ""));
-      rest = rest.subarray(end + 1);
+      const end = input.bytes.indexOf(10, this.scannedBytes);
+      if ((end === -1 ? input.length : end) >= lineBytesMax) throw new BadRequest(400, "a chunk line is too long");
+      this.scannedBytes = end === -1 ? input.length : 0;
+      if (end === -1) return;
+      // A proxy that treats a bare LF differently would see another request here (RFC 9112 §7.1).
+      if (input.bytes[end - 1] !== 13) throw new BadRequest(400, "a chunk line does not end with CRLF");
+      this.readLine(Buffer.from(input.take(end + 1)).toString("latin1", 0, end - 1));
     }
-    if (this.complete) this.wake?.();
-    return rest;
   }
 
-  /** Nothing more comes. */
-  fail(error: Error): void {
-    this.failure ??= error;
+  /** Adds content without framing. */
+  push(part: Uint8Array, isLast: boolean): void {
+    this.complete = isLast;
+    if (this.failure !== null) return;
+    this.waiting.push(part);
+    if (this.waiting.length > waitingBytesMax) this.port.pause();
     this.wake?.();
   }
 
-  /** Ends the reading: what still arrives is dropped. */
+  /** The rest of the body will not arrive. */
+  fail(error: BadRequest): void {
+    if (!this.complete) this.failure ??= error;
+    this.wake?.();
+  }
+
+  /** Discards the unread part of the body, including what is still to arrive. */
   abandon(): void {
-    this.abandoned = true;
-    this.chunks.length = 0;
-    this.waitingBytes = 0;
+    if (this.complete && this.waiting.length === 0) return;
+    this.failure ??= new BadRequest(400, "the response has ended");
+    this.waiting.skip();
+    this.wake?.();
     this.port.resume();
   }
 
   async *[Symbol.asyncIterator](): AsyncGenerator<Uint8Array> {
     this.port.wanted();
     for (;;) {
-      const chunk = this.chunks.shift();
-      if (chunk !== undefined) {
-        this.waitingBytes -= chunk.length;
-        if (this.waitingBytes === 0) this.port.resume();
-        yield chunk;
-      } else if (this.complete) return;
-      else if (this.failure !== null) throw this.failure;
-      else {
-        await new Promise<void>((resolve) => {
-          this.wake = resolve;
-        });
-        this.wake = null;
-      }
+      if (this.waiting.length > 0) {
+        const part = this.waiting.take();
+        this.port.resume();
+        yield part;
+      } else if (this.failure !== null) throw this.failure;
+      else if (this.complete) return;
+      else await new Promise<void>((resolve) => (this.wake = resolve));
     }
-  }
-
-  private push(part: Uint8Array): void {
-    if (this.abandoned || part.length === 0) return;
-    this.chunks.push(part);
-    this.waitingBytes += part.length;
-    if (this.waitingBytes > waitingBytesMax) this.port.pause();
-    this.wake?.();
   }
 
   private readLine(line: string): void {
     if (this.chunkState === "dataEnd") {
-      if (line !== "") throw new BadRequest(400, "a chunk does not end where it says");
+      if (line !== "") throw new BadRequest(400, "a chunk is longer than its declared size");
       this.chunkState = "size";
     } else if (this.chunkState === "trailer") {
-      if (line === "") this.complete = true; // trailers say nothing that is asked for here
+      this.trailerBytes += line.length + 2;
+      if (this.trailerBytes > headBytesMax) throw new BadRequest(431, "the trailers are too large");
+      if (line === "") this.push(new Uint8Array(0), true);
+      else parseField(line); // validated, but no handler reads trailers
     } else {
-      const [, size] = /^([0-9a-f]{1,12})[ \t]*(?:;.*)?$/i.exec(line) ?? [];
-      if (size === undefined) throw new BadRequest(400, "a chunk does not say how long it is");
+      const [, size] = chunkSizeLine.exec(line) ?? [];
+      if (size === undefined) throw new BadRequest(400, "a chunk size is invalid");
       this.left = parseInt(size, 16);
       this.chunkState = this.left === 0 ? "trailer" : "data";
     }

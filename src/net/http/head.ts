@@ -1,6 +1,6 @@
-/** The head of an HTTP/1 message (RFC 9112): reads that of a request strictly, and writes that of an answer. */
+/** The head of an HTTP/1 message (RFC 9112): reads that of a request strictly, and writes that of a response. */
 
-/** Headers of a request by their names in small letters. */
+/** Headers of a request by their names in lowercase. */
 export class RequestHeaders {
   private readonly values = new Map<string, string>();
 
@@ -12,9 +12,10 @@ export class RequestHeaders {
     return this.values.has(name);
   }
 
-  /** Of a header that stands there again the values are a list, as RFC 9110 §5.3 has it. */
+  /** Joins repeated headers into a list (RFC 9110 §5.3). Throws {@link BadRequest} if `name` may not repeat. */
   add(name: string, value: string): void {
     const before = this.values.get(name);
+    if (before !== undefined && single.has(name)) throw new BadRequest(400, `the header ${name} is repeated`);
     this.values.set(name, before === undefined ? value : `${before}, ${value}`);
   }
 
@@ -47,7 +48,8 @@ export class BadRequest extends Error {
 }
 
 const requestLine = /^([!#$%&'*+.^_`|~\w-]+) ([\x21-\xff]+) HTTP\/(\d)\.(\d)$/;
-const headerLine = /^([!#$%&'*+.^_`|~\w-]+):[ \t]*((?:[\t\x20-\x7e\x80-\xff]*[\x21-\x7e\x80-\xff])?)[ \t]*$/;
+/** No two parts of this pattern can match the same character, so matching takes linear time. */
+const headerLine = /^([!#$%&'*+.^_`|~\w-]+):([\t\x20-\x7e\x80-\xff]*)$/;
 /** Names of which a second one would let two readers see two different requests. */
 const single = new Set(["host", "content-length", "transfer-encoding", "authorization", "origin"]);
 
@@ -55,16 +57,10 @@ const single = new Set(["host", "content-length", "transfer-encoding", "authoriz
 export function parseHead(text: string): RequestHead {
   const [first = "", ...lines] = text.split(/\r?\n/);
   const [, method = "", target = "", major = "", minor = ""] = requestLine.exec(first) ?? [];
-  if (method === "") throw new BadRequest(400, "the first line is no request of HTTP/1.1");
+  if (method === "") throw new BadRequest(400, "the request line is malformed");
   if (major !== "1") throw new BadRequest(505, `the version is HTTP/${major}.${minor}, not HTTP/1.1`);
   const headers = new RequestHeaders();
-  for (const line of lines) {
-    const [, name, value = ""] = headerLine.exec(line) ?? [];
-    if (name === undefined) throw new BadRequest(400, "a line of the head is no header");
-    const known = name.toLowerCase();
-    if (single.has(known) && headers.has(known)) throw new BadRequest(400, `there are two headers ${known}`);
-    headers.add(known, value);
-  }
+  for (const line of lines) headers.add(...parseField(line));
   const isOld = minor === "0";
   const connection = tokens(headers.get("connection"));
   const keepsAlive = !connection.includes("close") && (!isOld || connection.includes("keep-alive"));
@@ -78,7 +74,18 @@ export function parseHead(text: string): RequestHead {
   };
 }
 
-/** The elements of a header that is a list of words, in small letters. */
+/** The lowercase name and the trimmed value of a header line. Throws {@link BadRequest}. */
+export function parseField(line: string): [string, string] {
+  const [, name, value = ""] = headerLine.exec(line) ?? [];
+  if (name === undefined) throw new BadRequest(400, "a header line is malformed");
+  let start = 0;
+  let end = value.length;
+  while (start < end && value.charCodeAt(start) <= 0x20) start++;
+  while (end > start && value.charCodeAt(end - 1) <= 0x20) end--;
+  return [name.toLowerCase(), value.slice(start, end)];
+}
+
+/** The elements of a header that is a list of words, in lowercase. */
 export function tokens(value: string | null): readonly string[] {
   return (value ?? "")
     .toLowerCase()
@@ -95,29 +102,31 @@ function targetOf(method: string, target: string, headers: RequestHeaders): stri
     return path.startsWith("/") ? path : `/${path}`;
   }
   if (target === "*" && method === "OPTIONS") return "/";
-  throw new BadRequest(400, "the target is no path");
+  throw new BadRequest(400, "the request target is not a path");
 }
 
 function bodyOf(headers: RequestHeaders, isOld: boolean): number | "chunked" {
   const length = headers.get("content-length");
   const coding = headers.get("transfer-encoding");
   if (coding !== null) {
-    if (length !== null || isOld) throw new BadRequest(400, "it is not clear how long the body is");
+    if (length !== null || isOld) throw new BadRequest(400, "the length of the body is ambiguous");
     if (coding.toLowerCase() !== "chunked") throw new BadRequest(501, `the transfer encoding ${coding} is not known`);
     return "chunked";
   }
   if (length === null) return 0;
   const bytes = /^\d{1,16}$/.test(length) ? Number(length) : NaN;
   if (Number.isSafeInteger(bytes)) return bytes;
-  throw new BadRequest(400, "Content-Length is no length");
+  throw new BadRequest(400, "Content-Length is invalid");
 }
 
-const reasons: Readonly<Record<number, string>> = {
+/** The reason phrase of each status. */
+export const reasons: Readonly<Record<number, string>> = {
   101: "Switching Protocols",
   200: "OK",
   204: "No Content",
   304: "Not Modified",
   400: "Bad Request",
+  401: "Unauthorized",
   403: "Forbidden",
   404: "Not Found",
   405: "Method Not Allowed",
@@ -129,6 +138,7 @@ const reasons: Readonly<Record<number, string>> = {
   417: "Expectation Failed",
   422: "Unprocessable Content",
   426: "Upgrade Required",
+  429: "Too Many Requests",
   431: "Request Header Fields Too Large",
   500: "Internal Server Error",
   501: "Not Implemented",
@@ -137,7 +147,7 @@ const reasons: Readonly<Record<number, string>> = {
   505: "HTTP Version Not Supported",
 };
 
-/** The head of an answer with its date, up to the last empty line. */
+/** The head of a response with its date, up to the last empty line. */
 export function headText(status: number, headers: Readonly<Record<string, string>>): string {
   let text = `HTTP/1.1 ${status} ${reasons[status] ?? "Status"}\r\ndate: ${dateNow()}\r\n`;
   for (const name in headers) {

@@ -1,7 +1,10 @@
-/** An answer in plain values: a web `Response` takes longer to make, and to read again, than the rest of a small request. */
+/** A response as plain values. Building and reading a web `Response` costs more than the rest of a small request. */
+import { AssertionError } from "../../lib/assert.ts";
+import { reportInternalError } from "./failure_boundary.ts";
+
 export class ServerResponse {
   readonly status: number;
-  /** By names in small letters. */
+  /** Names are lowercase. */
   readonly headers: Readonly<Record<string, string>>;
 
   constructor(
@@ -12,4 +15,24 @@ export class ServerResponse {
     this.status = status;
     this.headers = headers;
   }
+}
+
+const nothing = new Uint8Array(0);
+
+/** The body of a response that is not streamed. */
+export function bodyBytesOf({ body }: ServerResponse): Uint8Array {
+  return typeof body === "string" ? Buffer.from(body) : body instanceof Uint8Array ? body : nothing;
+}
+
+/** Reports an exception that a request handler did not catch. The response reveals nothing about it. */
+export function internalErrorResponse(error: unknown): ServerResponse {
+  reportInternalError("request", error);
+  const text = "Internal error: the outcome of the request is unknown. See the node's log.\n";
+  return new ServerResponse(text, { status: 500, headers: { "content-type": "text/plain" } });
+}
+
+/** Handlers abort a streaming body on purpose by failing it, so only the error classes of bugs are reported. */
+export function reportBodyError(error: unknown): void {
+  if ([AssertionError, TypeError, RangeError, ReferenceError].some((kind) => error instanceof kind))
+    reportInternalError("request", error);
 }

@@ -1,58 +1,40 @@
 /** HTTP and WebSocket on one port, on the TCP of either runtime. Knows no route and limits no body. */
 import { portError } from "../../lib/listen_errors.ts";
 import { sleep } from "../../lib/sleep.ts";
-import { HttpConnection } from "./connection.ts";
+import { type ConnectionEvents, HttpConnection } from "./connection.ts";
+import { ConnectionBudget } from "./connection_budget.ts";
+import { defaultTimeouts } from "./limits.ts";
 import type { Listen, StreamListener } from "./stream.ts";
+import { SupervisedStream } from "./supervised_stream.ts";
 import type { HttpServer, ServeOptions } from "./types.ts";
 
-/** How long {@link HttpServer.stop} waits for answers that are being sent before it cuts the connections, in milliseconds. */
+/** How long {@link HttpServer.stop} waits for responses in flight before it closes their connections. */
 const stopGraceMs = 250;
-/** How often connections are checked: a peer that is silent for two such times counts as dead. Milliseconds. */
-const sweepMs = 60_000;
-/** How many refused clients may still be reading their answer; the first of them is cut off for the next one. */
-const refusalsMax = 8;
 
 export function serveHttp(options: ServeOptions, listenPlain: Listen): HttpServer {
-  const { listen: listenTcp = listenPlain } = options;
-  /** The connections that have been idle for longest come first. */
+  const { listen: listenTcp = listenPlain, connectionLimit, timeouts = defaultTimeouts } = options;
   const connections = new Set<HttpConnection>();
-  const refused = new Set<HttpConnection>();
-  const { connectionLimit: limit } = options;
-  const accept: Parameters<Listen>[1] = (stream) => {
-    const hasRoom = limit === undefined || connections.size < limit.connectionsMax() || closeIdle();
-    const among = hasRoom ? connections : refused;
-    const connection = new HttpConnection(stream, options, {
-      idle(waiting) {
-        connections.delete(waiting);
-        connections.add(waiting);
-      },
-      closed: (gone) => void among.delete(gone),
-    });
-    among.add(connection);
-    if (hasRoom) return connection;
-    const response = limit.refuse();
-    void connection.finish(response);
-    const [oldest] = refused;
-    if (refused.size > refusalsMax) oldest?.destroy();
-    return connection;
-  };
-  /** Makes room for a new client by closing the connection that has been idle for longest. */
-  function closeIdle(): boolean {
-    const since = performance.now() - (limit?.idleMsMin ?? 0);
-    for (const connection of connections) {
-      if ((connection.idleSince ?? Infinity) > since) continue;
+  const budget = connectionLimit === undefined ? null : ConnectionBudget.of(connectionLimit);
+  const events: ConnectionEvents = {
+    admit: (connection, request) => budget?.admit(connection, request) ?? null,
+    idle: (connection) => budget?.touch(connection),
+    closed(connection) {
       connections.delete(connection);
-      connection.destroy();
-      limit?.closedIdle();
-      return true;
-    }
-    return false;
-  }
-  const listener = listen(options, listenTcp, accept);
+      budget?.delete(connection);
+    },
+  };
+  const listener = listen(options, listenTcp, (socket) => {
+    const stream = new SupervisedStream(socket);
+    const connection = new HttpConnection(stream, options, events);
+    stream.receiver = connection;
+    connections.add(connection);
+    stream.guard(() => budget?.add(connection));
+    return stream;
+  });
   const sweeper = setInterval(() => {
     const now = performance.now();
-    for (const connection of connections) connection.sweep(now);
-  }, sweepMs);
+    for (const connection of connections) connection.sweep(now, timeouts);
+  }, timeouts.sweepMs);
   sweeper.unref();
   let stopped: Promise<void> | null = null;
   const bound = Promise.resolve(listener.bound).catch((error: unknown) => {
@@ -72,11 +54,14 @@ export function serveHttp(options: ServeOptions, listenPlain: Listen): HttpServe
   async function stop(): Promise<void> {
     clearInterval(sweeper);
     listener.close();
-    const answers = [...connections].flatMap(({ answering }) => (answering === null ? [] : [answering]));
-    for (const connection of connections) if (connection.answering === null) void connection.finish(null);
-    await Promise.race([Promise.all(answers), sleep(stopGraceMs)]);
-    await sleep(0); // lets the last answer leave
-    for (const connection of [...connections, ...refused]) connection.destroy();
+    for (const connection of connections) connection.finish(null);
+    const deadline = performance.now() + stopGraceMs;
+    do await sleep(1);
+    while (performance.now() < deadline && [...connections].some(({ idleSince }) => idleSince === null));
+    for (const connection of connections) {
+      connection.finish(null);
+      connection.destroy();
+    }
   }
 }
 

@@ -2,20 +2,23 @@
 
 import type { ClientConnection } from "./client_connection.ts";
 import type { ServerResponse } from "./response.ts";
-import type { Listen } from "./stream.ts";
+import type { ConnectionTimeouts } from "./limits.ts";
+import type { ByteStream, Listen, StreamReceiver } from "./stream.ts";
 
 export interface ServeOptions {
   readonly hostname: string;
   /** 0 lets the system choose; {@link HttpServer.port} tells. */
   readonly port: number;
   /**
-   * Answers a request. Bodies are not limited here: the handler that reads one bounds it, because only it can answer in the form
-   * that clients expect. Must not throw: whatever it throws stops the process. An answer whose end is not known when it
-   * begins has the header `transfer-encoding`; any other leaves when all of it is there.
+   * Handles a request. The handler limits the body that it reads. An exception is reported as an internal error and
+   * becomes status 500. A streaming response has the header `transfer-encoding`.
    */
   readonly fetch: (request: ServerRequest, upgrade: Upgrade) => Promise<ServerResponse>;
   readonly webSocket: WebSocketHandler;
-  /** How many clients there may be at once; without it as many as come. */
+  /** Takes over connections that start with the HTTP/2 preface. Without it, they get status 505. */
+  readonly http2?: (stream: ByteStream) => SwitchedProtocol;
+  readonly timeouts?: ConnectionTimeouts;
+  /** Servers that are given the same object share one budget of connections. Default: no limit. */
   readonly connectionLimit?: ConnectionLimit;
   /** What takes the connections, such as `listenWithTls`; without it the TCP of the runtime. */
   readonly listen?: Listen | undefined;
@@ -42,6 +45,20 @@ export interface ConnectionLimit {
   refuse(): ServerResponse;
   /** Called when an idle connection was closed to make room for another. */
   closedIdle(): void;
+  /** Connections beyond the limit that only other nodes may use. */
+  readonly reserve?: { size(): number; isPeer(request: ServerRequest): boolean };
+}
+
+/** WebSocket or HTTP/2 on a connection that the HTTP/1.1 server accepted. */
+export interface SwitchedProtocol extends StreamReceiver {
+  /** Whether the connection can be closed without interrupting anything. */
+  readonly isIdle: boolean;
+  /** Starts an orderly shutdown. */
+  leave(): void;
+  /** Pings the client. Returns false if the client has shown no activity since the previous call. */
+  probe(): boolean;
+  /** Enforces the protocol's own timeouts. */
+  sweep?(now: number, timeouts: ConnectionTimeouts): void;
 }
 
 /**
@@ -60,6 +77,8 @@ export interface WebSocketHandler {
 export interface WebSocketReceiver {
   /** The receiver owns `data`. */
   message(data: Uint8Array): void;
+  /** All output has left. */
+  drained?(): void;
   /** Called once; no message follows. */
   close(): void;
 }
@@ -70,6 +89,9 @@ export interface ServerWebSocket {
   send(data: Uint8Array<ArrayBuffer>): void;
   /** Bytes handed to `send` that the peer has not taken yet. */
   readonly bufferedBytes: number;
+  /** Stops and restarts the delivery of messages. Delivery also stops while the client has a backlog of output. */
+  pause(): void;
+  resume(): void;
   close(code: number, reason: string): void;
 }
 

@@ -1,17 +1,21 @@
 /** The server's side of a WebSocket (RFC 6455) on a connection whose handshake is done: binary messages, both ways. */
+import { isUtf8 } from "node:buffer";
 import process from "node:process";
 import { ByteWriter } from "../../lib/byte_writer.ts";
 import { type RequestHead, tokens } from "./head.ts";
-import type { ByteStream } from "./stream.ts";
-import type { ServerRequest, ServerWebSocket, WebSocketHandler, WebSocketReceiver } from "./types.ts";
+import { InputBuffer } from "./input_buffer.ts";
+import { backlogBytesMax } from "./limits.ts";
+import { ServerResponse } from "./response.ts";
+import type { SupervisedStream } from "./supervised_stream.ts";
+import type { ServerRequest, ServerWebSocket, SwitchedProtocol, WebSocketHandler, WebSocketReceiver } from "./types.ts";
 
-/** What is larger leaves by itself, without a copy. Bytes. */
+/** Larger messages are written directly instead of being coalesced. */
 const gatheredBytesMax = 16 * 1024;
 
 const opcodes = { continuation: 0, text: 1, binary: 2, close: 8, ping: 9, pong: 10 } as const;
 
-/** The headers that accept a handshake; null where the request is none. A version other than 13 is for the caller to refuse. */
-export function acceptHandshake({ method, headers }: RequestHead): Readonly<Record<string, string>> | null {
+/** The response to a handshake, including `extra` headers. Null if the request is not a handshake. */
+export function handshakeResponse({ method, headers }: RequestHead, extra: ServerResponse["headers"]): ServerResponse | null {
   const key = headers.get("sec-websocket-key") ?? "";
   const isHandshake =
     method === "GET" &&
@@ -19,9 +23,12 @@ export function acceptHandshake({ method, headers }: RequestHead): Readonly<Reco
     tokens(headers.get("connection")).includes("upgrade") &&
     /^[A-Za-z0-9+/]{22}==$/.test(key);
   if (!isHandshake) return null;
+  const common = { ...extra, upgrade: "websocket" };
+  if (headers.get("sec-websocket-version") !== "13")
+    return new ServerResponse(null, { status: 426, headers: { ...common, "sec-websocket-version": "13" } });
   const { createHash } = process.getBuiltinModule("node:crypto"); // commands load this file, and take no connections
   const accept = createHash("sha1").update(`${key}258EAFA5-E914-47DA-95CA-C5AB0DC85B11`).digest("base64");
-  return { upgrade: "websocket", connection: "Upgrade", "sec-websocket-accept": accept };
+  return new ServerResponse(null, { status: 101, headers: { ...common, connection: "Upgrade", "sec-websocket-accept": accept } });
 }
 
 /** What is known of the frame whose content comes in. */
@@ -32,24 +39,25 @@ interface Frame {
   readonly length: number;
 }
 
-export class WebSocketStream implements ServerWebSocket {
+export class WebSocketStream implements ServerWebSocket, SwitchedProtocol {
+  readonly isIdle = false;
   private readonly receiver: WebSocketReceiver;
-  /** Frames that leave at the end of the turn: one call of the system for each of many small answers costs three times as much. */
+  /** Small frames share one system call. One call for each costs three times as much. */
   private readonly gathered = new ByteWriter(256);
-  /** What came and is not read, in order. */
-  private readonly input: Uint8Array[] = [];
-  private inputBytes = 0;
+  private readonly input = new InputBuffer();
   private frame: Frame | null = null;
-  /** The parts of a message that comes in several frames. */
-  private readonly parts: Uint8Array[] = [];
-  private partsBytes = 0;
-  private closed = false;
-  private released = false;
-  /** Whether anything came since the last {@link probe}. */
+  /** The part of the current frame's payload that has arrived. */
+  private readonly payload = new InputBuffer();
+  /** The fragments of the current message. Null between messages. */
+  private fragments: InputBuffer | null = null;
+  private isClosed = false;
+  private isPausedByReceiver = false;
+  private isSocketPaused = false;
+  /** Whether the client has shown activity since the last {@link probe}. */
   private heard = true;
 
   constructor(
-    private readonly stream: ByteStream,
+    private readonly stream: SupervisedStream,
     private readonly handler: WebSocketHandler,
     handshake: ServerRequest,
   ) {
@@ -58,22 +66,28 @@ export class WebSocketStream implements ServerWebSocket {
 
   data(bytes: Uint8Array): void {
     this.heard = true;
-    if (this.closed) return;
     this.input.push(bytes);
-    this.inputBytes += bytes.length;
-    for (;;) {
-      this.frame ??= this.readHeader();
-      if (this.frame === null || this.inputBytes < this.frame.length) return;
-      const { frame } = this;
-      this.frame = null;
-      const payload = this.take(frame.length);
-      unmask(payload, frame.mask);
-      this.onFrame(frame, payload);
-    }
+    this.readFrames();
+  }
+
+  drained(): void {
+    if (this.isClosed) return;
+    this.receiver.drained?.();
+    if (this.isSocketPaused) this.readFrames();
+  }
+
+  pause(): void {
+    this.isPausedByReceiver = true;
+  }
+
+  resume(): void {
+    if (!this.isPausedByReceiver) return;
+    this.isPausedByReceiver = false;
+    queueMicrotask(() => this.stream.guard(() => this.readFrames())); // the caller may be handling a message
   }
 
   send(data: Uint8Array<ArrayBuffer>): void {
-    if (this.closed) return;
+    if (this.isClosed) return;
     if (data.length > gatheredBytesMax) {
       writeFrameHeader(this.gathered, opcodes.binary, data.length);
       this.flush();
@@ -88,29 +102,59 @@ export class WebSocketStream implements ServerWebSocket {
   }
 
   close(code: number, reason: string): void {
-    if (this.closed) return;
-    const text = new TextEncoder().encode(reason).subarray(0, 123);
+    if (this.isClosed) return;
+    const room = new Uint8Array(123);
+    const text = room.subarray(0, new TextEncoder().encodeInto(reason, room).written); // whole characters only
     this.post(opcodes.close, Uint8Array.of(code >> 8, code & 0xff, ...text));
-    this.flush();
-    this.closed = true;
-    this.stream.end();
-    this.release();
+    this.ended();
   }
 
-  /** The connection has ended, or its messages are no longer wanted. */
-  release(): void {
-    this.closed = true;
-    if (this.released) return;
-    this.released = true;
+  leave(): void {
+    this.close(1001, "the node stops");
+  }
+
+  ended(): void {
+    this.flush();
+    this.stream.end();
+    this.closed();
+  }
+
+  closed(): void {
+    if (this.isClosed) return;
+    this.isClosed = true;
     this.receiver.close();
   }
 
-  /** Called now and then: asks a silent peer for a sign; false when it gave none since the last time. */
   probe(): boolean {
-    if (!this.heard) return false;
-    this.heard = false;
-    if (!this.closed) this.post(opcodes.ping, new Uint8Array(0));
+    // A pong cannot arrive while input is paused or the ping is queued. The slow-reader timeout covers those cases.
+    if (!this.heard && !this.isSocketPaused && this.bufferedBytes === 0) return false;
+    this.heard = this.isSocketPaused || this.bufferedBytes > 0;
+    this.post(opcodes.ping, new Uint8Array(0));
     return true;
+  }
+
+  private isBlocked(): boolean {
+    return this.isPausedByReceiver || this.stream.bufferedBytes > backlogBytesMax;
+  }
+
+  private readFrames(): void {
+    const { input, payload } = this;
+    while (!this.isClosed && !this.isBlocked()) {
+      const frame = (this.frame ??= this.readHeader());
+      if (frame === null) break;
+      payload.push(input.take(Math.min(input.length, frame.length - payload.length)), frame.length);
+      if (payload.length < frame.length) break;
+      this.frame = null;
+      const view = payload.take();
+      // A small message must not keep a large buffer alive.
+      const bytes = view.length * 2 < view.buffer.byteLength ? new Uint8Array(view) : view;
+      unmask(bytes, frame.mask);
+      this.onFrame(frame, bytes);
+    }
+    if (this.isSocketPaused === this.isBlocked()) return;
+    this.isSocketPaused = !this.isSocketPaused;
+    if (this.isSocketPaused) this.stream.pause();
+    else this.stream.resume();
   }
 
   private post(opcode: number, payload: Uint8Array): void {
@@ -133,24 +177,24 @@ export class WebSocketStream implements ServerWebSocket {
       case opcodes.pong:
         return;
       case opcodes.close:
-        this.close(payload.length >= 2 ? ((payload[0] ?? 0) << 8) | (payload[1] ?? 0) : 1000, "");
+        this.close(closeCodeFor(payload), "");
         return;
-      default:
-        if (isLast && this.parts.length === 0) return this.receiver.message(payload);
-        this.parts.push(payload);
-        this.partsBytes += payload.length;
-        if (!isLast) return;
-        const message = joined(this.parts, this.partsBytes);
-        this.parts.length = this.partsBytes = 0;
-        this.receiver.message(message);
+      default: {
+        if (isLast && this.fragments === null) return this.receiver.message(payload);
+        const fragments = this.fragments ?? new InputBuffer();
+        fragments.push(payload);
+        this.fragments = isLast ? null : fragments;
+        if (isLast) this.receiver.message(fragments.take());
+      }
     }
   }
 
-  /** Null until all of the header is here, and where it breaks a rule: then the connection is closed. */
+  /** Returns null if the header is incomplete. An invalid header also closes the connection. */
   private readHeader(): Frame | null {
-    if (this.closed || this.inputBytes < 2) return null;
-    const first = this.peek(0);
-    const second = this.peek(1);
+    const { input } = this;
+    if (input.length < 2) return null;
+    const first = input.bytes[0] ?? 0;
+    const second = input.bytes[1] ?? 0;
     const short = second & 0x7f;
     const lengthBytes = short === 126 ? 2 : short === 127 ? 8 : 0;
     const problem = this.headerProblem(first, second, short);
@@ -158,11 +202,11 @@ export class WebSocketStream implements ServerWebSocket {
       this.close(...problem);
       return null;
     }
-    if (this.inputBytes < 2 + lengthBytes + 4) return null;
-    const header = this.take(2 + lengthBytes + 4);
+    if (input.length < 2 + lengthBytes + 4) return null;
+    const header = input.take(2 + lengthBytes + 4);
     let length = lengthBytes === 0 ? short : 0;
     for (const byte of header.subarray(2, 2 + lengthBytes)) length = length * 256 + byte;
-    if (this.partsBytes + length > this.handler.messageBytesMax) {
+    if ((first & 0x0f) < opcodes.close && (this.fragments?.length ?? 0) + length > this.handler.messageBytesMax) {
       this.close(1009, "the message is too big");
       return null;
     }
@@ -174,58 +218,20 @@ export class WebSocketStream implements ServerWebSocket {
     const isControl = opcode >= opcodes.close;
     if (opcode === opcodes.text) return [1003, "only binary messages"];
     const isWhole = !isControl || (short < 126 && (first & 0x80) !== 0);
-    const isInOrder = isControl || (opcode === opcodes.continuation) === this.parts.length > 0;
+    const isInOrder = isControl || (opcode === opcodes.continuation) === (this.fragments !== null);
     const isKnown = opcode <= opcodes.binary || (isControl && opcode <= opcodes.pong);
     const isRight = (first & 0x70) === 0 && (second & 0x80) !== 0 && isKnown && isWhole && isInOrder;
     return isRight ? null : [1002, "a frame that breaks the protocol"];
   }
-
-  private peek(at: number): number {
-    const [head = new Uint8Array(0), next] = this.input;
-    return head[at] ?? next?.[at - head.length] ?? 0; // no part is empty
-  }
-
-  /** The next `length` bytes, which must be here. The caller owns them; a small message keeps no large buffer alive. */
-  private take(length: number): Uint8Array {
-    this.inputBytes -= length;
-    const [head] = this.input;
-    if (length === 0 || head === undefined) return new Uint8Array(0);
-    if (head.length > length) {
-      this.input[0] = head.subarray(length);
-      const view = head.subarray(0, length);
-      return length * 2 < head.buffer.byteLength ? new Uint8Array(view) : view;
-    }
-    if (head.length === length) {
-      this.input.shift();
-      return length * 2 < head.buffer.byteLength ? new Uint8Array(head) : head;
-    }
-    const bytes = new Uint8Array(length);
-    let filled = 0;
-    let used = 0;
-    for (const part of this.input) {
-      const needed = part.subarray(0, length - filled);
-      bytes.set(needed, filled);
-      filled += needed.length;
-      if (needed.length < part.length) {
-        this.input[used] = part.subarray(needed.length);
-        break;
-      }
-      used++;
-      if (filled === length) break;
-    }
-    this.input.splice(0, used);
-    return bytes;
-  }
 }
 
-function joined(parts: readonly Uint8Array[], length: number): Uint8Array {
-  const whole = new Uint8Array(length);
-  let at = 0;
-  for (const part of parts) {
-    whole.set(part, at);
-    at += part.length;
-  }
-  return whole;
+/** The code with which to reply to a close frame: the client's own code if the frame is valid (RFC 6455 §7.4). */
+function closeCodeFor(payload: Uint8Array): number {
+  if (payload.length === 0) return 1000;
+  const code = ((payload[0] ?? 0) << 8) | (payload[1] ?? 0);
+  const isDefined = (code >= 1000 && code <= 1003) || (code >= 1007 && code <= 1014) || (code >= 3000 && code <= 4999);
+  if (payload.length === 1 || !isDefined) return 1002;
+  return isUtf8(payload.subarray(2)) ? code : 1007;
 }
 
 /** The header of a whole frame, which a server does not mask. */
@@ -246,10 +252,11 @@ const maskBytes = new Uint8Array(4);
 const maskWord = new Uint32Array(maskBytes.buffer);
 
 /** Takes the mask off in place, four bytes at a time. */
-export function unmask(bytes: Uint8Array, mask: Uint8Array): void {
+function unmask(bytes: Uint8Array, mask: Uint8Array): void {
   const { length, byteOffset } = bytes;
   let at = 0;
   for (; at < length && ((byteOffset + at) & 3) !== 0; at++) bytes[at] = (bytes[at] ?? 0) ^ (mask[at & 3] ?? 0);
+  if (at === length) return; // the payload ends before a word boundary
   for (let i = 0; i < 4; i++) maskBytes[i] = mask[(at + i) & 3] ?? 0;
   const [word = 0] = maskWord;
   const words = new Uint32Array(bytes.buffer, byteOffset + at, (length - at) >> 2);

@@ -1,7 +1,9 @@
-/** One connection of an HTTP/2 server (RFC 9113): requests in any number at a time, with flow control both ways. */
-import type { ByteStream, StreamReceiver } from "../http/stream.ts";
+/** One server-side HTTP/2 connection (RFC 9113): stream states, settings and connection-level flow control. */
 import { ByteWriter } from "../../lib/byte_writer.ts";
-import { CorruptError } from "../../lib/errors.ts";
+import type { ConnectionTimeouts } from "../http/limits.ts";
+import type { ByteStream } from "../http/stream.ts";
+import type { SwitchedProtocol } from "../http/types.ts";
+import { checkFrame, readSettings, unpadded } from "./frame_checks.ts";
 import {
   errorCodes,
   type Frame,
@@ -16,7 +18,10 @@ import {
   windowBytesMax,
   writeFrameHeader,
 } from "./frames.ts";
-import { HpackDecoder } from "./hpack_decoder.ts";
+import { checkPriority, HeaderBlocks } from "./header_blocks.ts";
+import { checkRequestFields, isRegularField } from "./request_fields.ts";
+import { ResponsePacer } from "./response_pacer.ts";
+import type { HeaderField } from "./static_table.ts";
 import { Http2Stream, type StreamPort } from "./stream.ts";
 import type { Http2Handler } from "./types.ts";
 
@@ -35,58 +40,59 @@ export interface Http2Limits {
   readonly controlBytesMax: number;
 }
 
-const headerTableBytes = 4096;
-/** A header block in more frames than this is no request. */
-const continuationsMax = 32;
-/** What leaves before the end of the turn, so that it is not gathered without end. Bytes. */
+/** Coalesced output above this size is flushed at once. */
 const gatheredBytesMax = 128 * 1024;
-/** How long a client that broke the protocol may take to close its side. Milliseconds. */
-const lingerMs = 1000;
-/** How long the answer to a ping waits for another that it can leave with. Milliseconds. */
+/** How long a ping acknowledgement waits for a response that it can share a packet with. */
 const pongDelayMs = 25;
+const nothing = new Uint8Array(0);
 
-export class Http2Connection implements StreamReceiver, StreamPort {
+export class Http2Connection implements SwitchedProtocol, StreamPort {
   windowBytes = windowBytesDefault;
+  heldBytes = 0;
+  owesTableUpdate = false;
   readonly output = new ByteWriter(512);
+  readonly pacer = new ResponsePacer();
   private readonly frames = new FrameReader();
-  private readonly headers: HpackDecoder;
+  private readonly headers: HeaderBlocks;
   private readonly streams = new Map<number, Http2Stream>();
-  /** Streams with data that has no room. The one that waits for longest comes first. */
+  /** Streams whose data waits for the connection's window or for the socket, oldest first. */
   private readonly waiting = new Set<Http2Stream>();
-  /** Cancelled requests that still run. */
-  private abandoned = 0;
-  private state: "preface" | "open" | "leaving" | "closed" = "preface";
-  /** The header block that is coming in, in parts. */
-  private block: {
-    readonly stream: number;
-    readonly flags: number;
-    readonly parts: Uint8Array[];
-    bytes: number;
-  } | null = null;
+  /** Cancelled requests that still run. They count against the stream limit. */
+  private readonly abandoned = new Set<Http2Stream>();
+  /** Streams that we reset recently. Frames that the client sent before it knew are ignored (§5.1). */
+  private readonly recentlyReset = new Set<number>();
+  private state: "preface" | "settings" | "open" | "leaving" | "closed" = "preface";
   private lastStream = 0;
+  /** The highest stream id that the client has skipped. */
+  private lastSkipped = 0;
+  /** The decoder returns the same list for equal blocks, so the result of the last check can often be reused. */
+  private checkedFields: readonly HeaderField[] = [];
+  private checkResult = checkRequestFields([]);
   private receivedBytes = 0;
   private peerWindowBytes = windowBytesDefault;
-  /** Whether what was written leaves at the end of this turn, and whether it does so by a timer. */
+  /** The initial window that the open streams were last adjusted to. */
+  private appliedWindowBytes = windowBytesDefault;
+  /** SETTINGS frames that have not been applied yet, and whether one of them sets the table size. */
+  private owedAcks = 0;
+  private hasNewTableSize = false;
+  /** Whether a flush is scheduled as a microtask, and by a timer. */
   private flushes = false;
   private flushesLater = false;
   private heard = true;
+  /** Whether the client has made room for waiting streams since the last sweep. */
+  private hasProgressed = false;
 
   constructor(
     private readonly socket: ByteStream,
     private readonly handler: Http2Handler,
-    private readonly limits: Http2Limits,
-    private readonly onClosed: (connection: Http2Connection) => void,
+    readonly limits: Http2Limits,
   ) {
-    this.headers = new HpackDecoder({
-      tableBytes: headerTableBytes,
-      listBytesMax: limits.headerBytesMax,
-      unread: "grpc-timeout",
-    });
+    this.headers = new HeaderBlocks(limits.headerBytesMax);
   }
 
   /** Whether no request is running. */
   get isIdle(): boolean {
-    return this.streams.size + this.abandoned === 0;
+    return this.streams.size + this.abandoned.size === 0;
   }
 
   get client(): ByteStream["client"] {
@@ -105,10 +111,11 @@ export class Http2Connection implements StreamReceiver, StreamPort {
       if (this.state === "preface" && !this.greet()) return;
       for (let frame = this.frames.next(); frame !== null && this.isOpen(); frame = this.frames.next())
         this.take(frame);
+      this.applySettings();
     } catch (error) {
-      if (error instanceof Http2Error) this.fail(error.code);
-      else if (error instanceof CorruptError) this.fail(errorCodes.compression);
-      else throw error;
+      if (!(error instanceof Http2Error)) throw error;
+      this.goAway(error.code);
+      this.ended();
     }
   }
 
@@ -118,6 +125,7 @@ export class Http2Connection implements StreamReceiver, StreamPort {
 
   /** A client of HTTP/2 that closes its side has gone: none reads on after that. */
   ended(): void {
+    this.flush();
     this.socket.end();
     this.closed();
   }
@@ -128,7 +136,6 @@ export class Http2Connection implements StreamReceiver, StreamPort {
     for (const stream of [...this.streams.values()]) stream.abandon();
     this.streams.clear();
     this.waiting.clear();
-    this.onClosed(this);
   }
 
   /** Takes no more requests, and ends once all are answered. */
@@ -139,13 +146,19 @@ export class Http2Connection implements StreamReceiver, StreamPort {
     this.maybeEnd();
   }
 
-  destroy(): void {
-    this.socket.destroy();
+  /** Resets streams whose client has not read the response, or not finished an answered request, for too long. */
+  sweep(now: number, { stallMs }: ConnectionTimeouts): void {
+    for (const stream of this.streams.values()) {
+      const isInLine = this.hasProgressed && stream.windowBytes > 0;
+      const isStalled = stream.isFinished || (stream.unreadBytes > 0 && !isInLine);
+      stream.stalledSince = isStalled ? (stream.stalledSince ?? now) : null;
+      if (now - (stream.stalledSince ?? now) > stallMs) stream.reset(stream.isFinished ? errorCodes.none : errorCodes.calm);
+    }
+    this.hasProgressed = false;
   }
 
-  /** Called now and then: asks a silent client for a sign; false when it gave none since the last time. */
   probe(): boolean {
-    if (!this.heard) return false;
+    if (!this.heard && this.socket.bufferedBytes === 0) return false; // else the slow-reader timeout applies
     this.heard = false;
     if (this.state !== "preface")
       this.control({ type: frameTypes.ping, flags: 0, stream: 0, payload: new Uint8Array(8) });
@@ -160,19 +173,33 @@ export class Http2Connection implements StreamReceiver, StreamPort {
   }
 
   blocked(stream: Http2Stream): void {
-    this.waiting.add(stream);
+    if (stream.windowBytes > 0) this.waiting.add(stream);
   }
 
   finished(stream: Http2Stream): void {
     this.waiting.delete(stream);
-    if (stream.isAbandoned && !this.streams.has(stream.id)) this.abandoned = Math.max(0, this.abandoned - 1);
-    else if (!stream.hasRequest && !stream.isAbandoned) this.sendReset(stream.id, errorCodes.none); // nobody reads the rest
-    this.streams.delete(stream.id);
+    if (stream.isAbandoned) this.abandoned.delete(stream);
+    else if (stream.hasRequest) this.streams.delete(stream.id);
+    else if (!stream.drainsRequest) this.reset(stream.id, errorCodes.none); // §8.1
     this.maybeEnd();
   }
 
+  /** Extends a receive window. */
+  grant(stream: number, bytes: number): void {
+    const payload = new Uint8Array(4);
+    new DataView(payload.buffer).setUint32(0, bytes);
+    this.control({ type: frameTypes.windowUpdate, flags: 0, stream, payload });
+  }
+
+  reset(stream: number, code: number): void {
+    if (this.recentlyReset.size >= this.limits.streamsMax) this.recentlyReset.clear();
+    this.recentlyReset.add(stream);
+    this.control({ type: frameTypes.reset, flags: 0, stream, payload: Uint8Array.of(0, 0, 0, code) });
+    this.cancel(this.streams.get(stream));
+  }
+
   private isOpen(): boolean {
-    return this.state === "open" || this.state === "leaving";
+    return this.state !== "closed";
   }
 
   private readonly flush = (): void => {
@@ -192,8 +219,8 @@ export class Http2Connection implements StreamReceiver, StreamPort {
   private greet(): boolean {
     const isPreface = this.frames.expect(preface);
     if (isPreface === null) return false;
-    if (!isPreface) throw new Http2Error(errorCodes.protocol, "no HTTP/2");
-    this.state = "open";
+    if (!isPreface) throw new Http2Error(errorCodes.protocol, "invalid connection preface");
+    this.state = "settings";
     const { streamsMax, streamWindowBytes, connectionWindowBytes, headerBytesMax } = this.limits;
     const settings = new ByteWriter(24);
     for (const [id, value] of [
@@ -210,41 +237,37 @@ export class Http2Connection implements StreamReceiver, StreamPort {
   }
 
   private take(frame: Frame): void {
-    const { type, stream, payload } = frame;
-    if (this.block !== null && (type !== frameTypes.continuation || stream !== this.block.stream))
-      throw new Http2Error(errorCodes.protocol, "a header block that another frame interrupts");
+    const { type, flags, stream, payload } = frame;
+    checkFrame(frame);
+    this.headers.checkOrder(frame);
+    if (this.state === "settings") {
+      if (type !== frameTypes.settings) throw new Http2Error(errorCodes.protocol, "the first frame is not SETTINGS");
+      this.state = "open";
+    }
     switch (type) {
       case frameTypes.data:
         return this.onData(frame);
       case frameTypes.headers:
-        return this.onHeaders(frame);
       case frameTypes.continuation:
-        return this.onContinuation(frame);
+        return this.onHeaders(frame);
+      case frameTypes.priority:
+        return checkPriority(stream, payload);
       case frameTypes.reset:
-        if (payload.length !== 4) throw new Http2Error(errorCodes.frameSize, "a reset of another length");
-        return this.onReset(stream);
+        return this.cancel(this.streamOf(stream));
       case frameTypes.settings:
-        return this.onSettings(frame);
+        return (flags & frameFlags.ack) === 0 ? this.onSettings(payload) : undefined;
       case frameTypes.ping:
-        if (payload.length !== 8) throw new Http2Error(errorCodes.frameSize, "a ping of another length");
-        if (stream !== 0) throw new Http2Error(errorCodes.protocol, "a ping on a stream");
-        if ((frame.flags & frameFlags.ack) === 0) this.pong(payload);
-        return;
+        return (flags & frameFlags.ack) === 0 ? this.pong(payload) : undefined;
       case frameTypes.windowUpdate:
         return this.onWindow(frame);
-      case frameTypes.push:
-        throw new Http2Error(errorCodes.protocol, "a client that pushes");
-      default: // a priority, a farewell, or something newer: nothing follows from it
+      default: // GOAWAY and unknown types need no action
     }
   }
 
-  /**
-   * Answers a ping. Clients in Go send one with the first data of every moment, to measure how much the way holds. While requests run, its answer
-   * leaves with theirs, which saves both sides a packet.
-   */
+  /** Go clients ping constantly to estimate bandwidth. Acknowledging together with a response saves a packet. */
   private pong(payload: Uint8Array): void {
     const { ping: type } = frameTypes;
-    if (this.streams.size === 0) return this.control({ type, flags: frameFlags.ack, stream: 0, payload });
+    if (this.streams.size === 0 || this.isFull) return this.control({ type, flags: frameFlags.ack, stream: 0, payload });
     writeFrameHeader(this.output, { type, flags: frameFlags.ack, stream: 0, length: payload.length });
     this.output.bytes(payload);
     if (this.output.length > gatheredBytesMax) return this.written();
@@ -256,135 +279,117 @@ export class Http2Connection implements StreamReceiver, StreamPort {
     }, pongDelayMs).unref();
   }
 
-  private onHeaders({ stream, flags, payload }: Frame): void {
-    let block = unpadded(payload, flags);
-    if ((flags & frameFlags.priority) !== 0) {
-      if (block.length < 5) throw new Http2Error(errorCodes.frameSize, "headers that are cut off");
-      block = block.subarray(5);
-    }
-    if (stream % 2 === 0) throw new Http2Error(errorCodes.protocol, "a request on a stream of the server");
-    if ((flags & frameFlags.endHeaders) !== 0) return this.onBlock(stream, flags, block);
-    this.block = { stream, flags, parts: [block], bytes: block.length };
+  /** Returns undefined for a closed stream. Throws for a stream that the client has not opened yet. */
+  private streamOf(id: number): Http2Stream | undefined {
+    if (id > this.lastStream) throw new Http2Error(errorCodes.protocol, "a frame on an idle stream");
+    return this.streams.get(id);
   }
 
-  private onContinuation({ stream, flags, payload }: Frame): void {
-    const { block } = this;
-    if (block === null) throw new Http2Error(errorCodes.protocol, "a header block that never began");
-    block.parts.push(payload);
-    block.bytes += payload.length;
-    if (block.bytes > this.limits.headerBytesMax || block.parts.length > continuationsMax)
-      throw new Http2Error(errorCodes.calm, "a header block that is too long");
-    if ((flags & frameFlags.endHeaders) === 0) return;
-    this.block = null;
-    this.onBlock(stream, block.flags, Buffer.concat(block.parts));
-  }
-
-  private onBlock(id: number, flags: number, block: Uint8Array): void {
-    const fields = this.headers.decode(block);
-    const isLast = (flags & frameFlags.endStream) !== 0;
-    if (id <= this.lastStream) {
-      // Trailers, or the headers of a request that we have refused or answered already.
-      const stream = this.streams.get(id);
-      if (stream === undefined || stream.hasRequest) return;
-      if (!isLast) throw new Http2Error(errorCodes.protocol, "headers in the middle of a request");
-      stream.hasRequest = true;
-      stream.receiver?.data(new Uint8Array(0), true);
-      return;
-    }
+  private onHeaders(frame: Frame): void {
+    const { stream: id } = frame;
+    const fields = this.headers.push(frame);
+    if (fields === null) return;
+    if (id <= this.lastStream) return this.onTrailers(id, fields);
+    if (id > this.lastStream + 2) this.lastSkipped = id - 2;
     this.lastStream = id;
-    if (this.state !== "open" || this.streams.size + this.abandoned >= this.limits.streamsMax)
-      return this.sendReset(id, errorCodes.refused);
-    const stream = new Http2Stream(id, this, this.peerWindowBytes);
+    if (this.state !== "open" || this.streams.size + this.abandoned.size >= this.limits.streamsMax)
+      return this.reset(id, errorCodes.refused);
+    if (fields !== this.checkedFields) this.checkResult = checkRequestFields(fields);
+    this.checkedFields = fields;
+    if (this.checkResult === "malformed") return this.reset(id, errorCodes.protocol);
+    const stream = new Http2Stream(id, this, this.appliedWindowBytes);
     this.streams.set(id, stream);
-    stream.hasRequest = isLast;
-    stream.receiver = this.handler.request(stream, fields);
-    if (isLast && !stream.isFinished) stream.receiver.data(new Uint8Array(0), true);
+    stream.missingBytes = this.checkResult;
+    stream.hasRequest = this.headers.endsStream;
+    try {
+      stream.receiver = this.handler.request(stream, fields);
+    } catch (error) {
+      stream.fail(error);
+    }
+    if (stream.hasRequest && !stream.isFinished) stream.receive(nothing, 0, true);
   }
 
-  private onData({ stream: id, flags, payload }: Frame): void {
-    if (id === 0 || id > this.lastStream) throw new Http2Error(errorCodes.protocol, "data without a request");
+  private onTrailers(id: number, fields: readonly HeaderField[]): void {
+    const stream = this.streams.get(id);
+    if (stream === undefined) {
+      if (this.recentlyReset.has(id)) return;
+      const code = id <= this.lastSkipped ? errorCodes.protocol : errorCodes.streamClosed;
+      throw new Http2Error(code, "HEADERS on a closed stream");
+    }
+    if (stream.hasRequest) stream.reset(errorCodes.streamClosed);
+    else if (!this.headers.endsStream || !fields.every(isRegularField)) stream.reset(errorCodes.protocol);
+    else stream.receive(nothing, 0, true);
+  }
+
+  private onData(frame: Frame): void {
+    const { stream: id, flags, payload } = frame;
+    const stream = this.streamOf(id);
+    const data = unpadded(frame);
     this.receivedBytes += payload.length;
-    if (this.receivedBytes > this.limits.connectionWindowBytes)
-      throw new Http2Error(errorCodes.flowControl, "more data than was allowed");
     if (this.receivedBytes * 2 > this.limits.connectionWindowBytes) {
       this.grant(0, this.receivedBytes);
       this.receivedBytes = 0;
     }
-    const data = unpadded(payload, flags);
-    const stream = this.streams.get(id);
-    if (stream === undefined || stream.hasRequest) return; // we have ended it, and the client does not know yet
-    const isLast = (flags & frameFlags.endStream) !== 0;
-    stream.hasRequest = isLast;
-    stream.receivedBytes += payload.length;
-    if (stream.receivedBytes > this.limits.streamWindowBytes)
-      throw new Http2Error(errorCodes.flowControl, "more data than was allowed");
-    if (!isLast && stream.receivedBytes * 2 > this.limits.streamWindowBytes) {
-      this.grant(id, stream.receivedBytes);
-      stream.receivedBytes = 0;
-    }
-    stream.receiver?.data(data, isLast);
+    if (stream?.hasRequest === false) stream.receive(data, payload.length, (flags & frameFlags.endStream) !== 0);
+    else if (!this.recentlyReset.has(id)) this.reset(id, errorCodes.streamClosed);
   }
 
-  private onReset(id: number): void {
-    if (id === 0 || id > this.lastStream) throw new Http2Error(errorCodes.protocol, "a reset of no request");
-    const stream = this.streams.get(id);
+  private cancel(stream: Http2Stream | undefined): void {
     if (stream === undefined) return;
-    this.streams.delete(id);
+    this.streams.delete(stream.id);
     this.waiting.delete(stream);
-    this.abandoned++; // until its work ends, which may be at once
+    if (!stream.isFinished) this.abandoned.add(stream);
     stream.abandon();
     this.maybeEnd();
   }
 
-  private onSettings({ stream, flags, payload }: Frame): void {
-    if (stream !== 0) throw new Http2Error(errorCodes.protocol, "settings of a stream");
-    if ((flags & frameFlags.ack) !== 0) return;
-    if (payload.length % 6 !== 0) throw new Http2Error(errorCodes.frameSize, "settings of another length");
-    for (let at = 0; at < payload.length; at += 6) {
-      const id = ((payload[at] ?? 0) << 8) | (payload[at + 1] ?? 0);
-      const isHuge = (payload[at + 2] ?? 0) >= 0x80;
-      if (id !== settingIds.windowBytes) continue; // we use no table, push nothing, and send the shortest frames
-      if (isHuge) throw new Http2Error(errorCodes.flowControl, "a window that is too large");
-      const windowBytes = u31At(payload, at + 2);
-      for (const open of this.streams.values()) open.windowBytes += windowBytes - this.peerWindowBytes;
-      this.peerWindowBytes = windowBytes;
+  private onSettings(payload: Uint8Array): void {
+    const settings = readSettings(payload);
+    if (settings.has(settingIds.headerTableBytes)) this.hasNewTableSize = true;
+    this.peerWindowBytes = settings.get(settingIds.windowBytes) ?? this.peerWindowBytes;
+    this.owedAcks++;
+    if (this.streams.size === 0) this.applySettings();
+  }
+
+  /** Applies and acknowledges SETTINGS frames. It visits every stream, so it runs once for a chunk of input. */
+  private applySettings(): void {
+    if (this.owedAcks === 0) return;
+    this.owesTableUpdate ||= this.hasNewTableSize;
+    this.hasNewTableSize = false;
+    for (; this.owedAcks > 0; this.owedAcks--)
+      this.control({ type: frameTypes.settings, flags: frameFlags.ack, stream: 0, payload: nothing });
+    const change = this.peerWindowBytes - this.appliedWindowBytes;
+    if (change === 0) return;
+    this.appliedWindowBytes = this.peerWindowBytes;
+    for (const stream of this.streams.values()) {
+      stream.windowBytes += change;
+      if (stream.windowBytes > windowBytesMax) throw new Http2Error(errorCodes.flowControl, "a window is too large");
+      if (stream.unreadBytes > 0) this.blocked(stream);
     }
-    this.control({ type: frameTypes.settings, flags: frameFlags.ack, stream: 0, payload: new Uint8Array(0) });
     this.pumpAll();
   }
 
   private onWindow({ stream: id, payload }: Frame): void {
-    if (payload.length !== 4) throw new Http2Error(errorCodes.frameSize, "a window of another length");
     const bytes = u31At(payload, 0);
-    if (id > this.lastStream) throw new Http2Error(errorCodes.protocol, "a window of no request");
-    const target = id === 0 ? this : this.streams.get(id);
+    const target = id === 0 ? this : this.streamOf(id);
     if (target === undefined) return;
     target.windowBytes += bytes;
-    if (bytes === 0 || target.windowBytes > windowBytesMax)
-      throw new Http2Error(errorCodes.flowControl, "a window of no possible size");
+    const code = bytes === 0 ? errorCodes.protocol : target.windowBytes > windowBytesMax ? errorCodes.flowControl : null;
     if (target instanceof Http2Stream) {
-      if (this.waiting.delete(target)) target.pump();
-    } else this.pumpAll();
+      if (code !== null) return target.reset(code);
+      if (target.unreadBytes > 0) this.blocked(target);
+    } else if (code !== null) throw new Http2Error(code, "invalid window increment");
+    this.pumpAll();
   }
 
-  /** Goes on with the streams that had no room. One that still has none comes after the others then. */
+  /** Serves the waiting streams round-robin: a stream that is blocked again moves to the end. */
   private pumpAll(): void {
-    for (const stream of [...this.waiting]) {
+    for (const stream of this.waiting) {
       if (this.windowBytes <= 0 || this.isFull) return;
+      this.hasProgressed = true;
       this.waiting.delete(stream);
       stream.pump();
     }
-  }
-
-  /** Lets the client send more. */
-  private grant(stream: number, bytes: number): void {
-    const payload = new Uint8Array(4);
-    new DataView(payload.buffer).setUint32(0, bytes);
-    this.control({ type: frameTypes.windowUpdate, flags: 0, stream, payload });
-  }
-
-  private sendReset(stream: number, code: number): void {
-    this.control({ type: frameTypes.reset, flags: 0, stream, payload: Uint8Array.of(0, 0, 0, code) });
   }
 
   private goAway(code: number): void {
@@ -401,22 +406,4 @@ export class Http2Connection implements StreamReceiver, StreamPort {
     this.written();
     if (this.socket.bufferedBytes > this.limits.controlBytesMax) this.socket.destroy(); // it asks, and never reads
   }
-
-  /** Says why, and listens no more; the client has a moment to read that. */
-  private fail(code: number): void {
-    this.goAway(code);
-    this.flush();
-    this.socket.end();
-    this.closed();
-    setTimeout(() => {
-      this.socket.destroy();
-    }, lingerMs).unref();
-  }
-}
-
-function unpadded(payload: Uint8Array, flags: number): Uint8Array {
-  if ((flags & frameFlags.padded) === 0) return payload;
-  const padding = payload[0] ?? 0;
-  if (padding >= payload.length) throw new Http2Error(errorCodes.protocol, "padding that is longer than its frame");
-  return payload.subarray(1, payload.length - padding);
 }

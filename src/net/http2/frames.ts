@@ -1,5 +1,6 @@
 /** The frames of HTTP/2 (RFC 9113, section 4): their numbers, and how they are cut out of what a connection brings. */
 import type { ByteWriter } from "../../lib/byte_writer.ts";
+import { InputBuffer } from "../http/input_buffer.ts";
 
 export const frameTypes = {
   data: 0,
@@ -76,45 +77,61 @@ export function writeFrameHeader(
   writer.u32(stream);
 }
 
-/** Cuts what comes into frames. */
+/** Splits input into frames. Only a frame that spans two chunks is copied. */
 export class FrameReader {
-  private rest: Uint8Array = new Uint8Array(0);
-  /** Where the next frame begins in `rest`. */
+  private readonly input = new InputBuffer();
+  /** The offset of the first unread byte in `input`. */
   private at = 0;
+  /** The start of a frame whose end has not arrived. */
+  private readonly partial = new InputBuffer();
 
-  /** Takes in what came, and owns it from then on. */
+  /** Takes ownership of `bytes`. */
   push(bytes: Uint8Array): void {
-    const left = this.rest.length - this.at;
-    this.rest = left === 0 ? bytes : Buffer.concat([this.rest.subarray(this.at), bytes]);
+    this.input.skip(this.at);
     this.at = 0;
+    this.input.push(bytes);
   }
 
-  /** Whether `expected` comes next; null while that is open. Passes over it. */
+  /** Consumes `expected` if the input starts with it. Returns null until that is decided. */
   expect(expected: string): boolean | null {
-    const { rest } = this;
-    const length = Math.min(expected.length, rest.length);
-    for (let i = 0; i < length; i++) if (rest[i] !== expected.charCodeAt(i)) return false;
+    const { bytes } = this.input;
+    const length = Math.min(expected.length, bytes.length);
+    for (let i = 0; i < length; i++) if (bytes[i] !== expected.charCodeAt(i)) return false;
     if (length < expected.length) return null;
     this.at = length;
     return true;
   }
 
-  /** The next frame; null until all of it is there. Throws {@link Http2Error} where it is too long. */
+  /** The next complete frame, or null. Throws {@link Http2Error} if the frame is too large. */
   next(): Frame | null {
-    const { rest, at } = this;
-    if (rest.length - at < frameHeaderBytes) return null;
-    const length = ((rest[at] ?? 0) << 16) | ((rest[at + 1] ?? 0) << 8) | (rest[at + 2] ?? 0);
-    if (length > frameBytesMax) throw new Http2Error(errorCodes.frameSize, "a frame is too long");
-    const start = at + frameHeaderBytes;
-    if (rest.length < start + length) return null;
-    this.at = start + length;
-    return {
-      type: rest[at + 3] ?? 0,
-      flags: rest[at + 4] ?? 0,
-      stream: u31At(rest, at + 5),
-      payload: rest.subarray(start, this.at),
-    };
+    const { partial, input, at } = this;
+    const end = partial.length === 0 ? frameEnd(input.bytes, at) : Infinity;
+    if (end <= input.length) {
+      this.at = end;
+      return frameAt(input.bytes, at);
+    }
+    input.skip(at);
+    this.at = 0;
+    while (input.length > 0) {
+      const wanted = frameEnd(partial.bytes, 0);
+      partial.push(input.take(Math.min(input.length, wanted - partial.length)), wanted);
+      if (partial.length === frameEnd(partial.bytes, 0)) return frameAt(partial.take(), 0);
+    }
+    return null;
   }
+}
+
+/** The end of the frame that starts at `at`, or the end of its header while that is incomplete. */
+function frameEnd(bytes: Uint8Array, at: number): number {
+  if (bytes.length - at < frameHeaderBytes) return at + frameHeaderBytes;
+  const length = ((bytes[at] ?? 0) << 16) | ((bytes[at + 1] ?? 0) << 8) | (bytes[at + 2] ?? 0);
+  if (length > frameBytesMax) throw new Http2Error(errorCodes.frameSize, "a frame is too large");
+  return at + frameHeaderBytes + length;
+}
+
+function frameAt(bytes: Uint8Array, at: number): Frame {
+  const payload = bytes.subarray(at + frameHeaderBytes, frameEnd(bytes, at));
+  return { type: bytes[at + 3] ?? 0, flags: bytes[at + 4] ?? 0, stream: u31At(bytes, at + 5), payload };
 }
 
 /** Four bytes without their highest bit, which is reserved. */

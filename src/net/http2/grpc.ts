@@ -60,6 +60,10 @@ export interface GrpcOptions {
    * not looked at again.
    */
   readonly admit: (call: CallHead) => GrpcStatus | null;
+  /** Whether a small request to `path` can have a large response, and should wait while the client has a backlog. */
+  readonly isPaced?: (path: string) => boolean;
+  /** Handles requests that are not gRPC. Without it, they get status 415. */
+  readonly other?: Http2Handler["request"];
 }
 
 const contentType = { name: "content-type", value: "application/grpc" };
@@ -79,7 +83,10 @@ export class GrpcHandler implements Http2Handler {
   /** The methods of calls that were admitted, by their headers: a connection gives the same list to calls that say the same. */
   private readonly admitted = new WeakMap<readonly HeaderField[], GrpcMethod>();
 
+  private readonly paced = new Set<GrpcMethod>();
+
   constructor(private readonly options: GrpcOptions) {
+    for (const [path, method] of options.methods) if (options.isPaced?.(path) === true) this.paced.add(method);
     this.budget = { bytesLeft: options.receivingBytesMax };
   }
 
@@ -91,10 +98,15 @@ export class GrpcHandler implements Http2Handler {
   request(stream: AnswerStream, headers: readonly HeaderField[]): RequestReceiver {
     const { messageBytesMax } = this.options;
     const known = stream.client.isEncrypted ? undefined : this.admitted.get(headers);
+    if (known === undefined && !isGrpc(headers)) {
+      if (this.options.other !== undefined) return this.options.other(stream, headers);
+      stream.finish(notGrpc);
+      return ignored;
+    }
     const method = known ?? this.find(stream, headers);
     if (method === null) return ignored;
     if (method.kind === "unary")
-      return new UnaryCall(stream, headers, { method, messageBytesMax, budget: this.budget });
+      return new UnaryCall(stream, headers, { method, messageBytesMax, budget: this.budget, isPaced: this.paced.has(method) });
     const call = new Call(stream, headers);
     return new CallReceiver(call, method.open(call), new MessageReader(messageBytesMax, this.budget));
   }
@@ -102,11 +114,6 @@ export class GrpcHandler implements Http2Handler {
   /** The method that a call asks for; null where it has ended already. */
   private find(stream: AnswerStream, headers: readonly HeaderField[]): GrpcMethod | null {
     const call = new Call(stream, headers);
-    const isGrpc = call.metadata(":method") === "POST" && call.metadata("content-type")?.startsWith("application/grpc");
-    if (isGrpc !== true) {
-      stream.finish(notGrpc);
-      return null;
-    }
     const path = call.metadata(":path") ?? "";
     const method = this.options.methods.get(path);
     const refusal = method === undefined ? unknownMethod(path) : this.options.admit(call);
@@ -121,6 +128,13 @@ export class GrpcHandler implements Http2Handler {
 
 const ignored: RequestReceiver = { data: () => undefined, drained: () => undefined, cancelled: () => false };
 
+function isGrpc(headers: readonly HeaderField[]): boolean {
+  return (
+    headers.some(({ name, value }) => name === ":method" && value === "POST") &&
+    headers.some(({ name, value }) => name === "content-type" && value.startsWith("application/grpc"))
+  );
+}
+
 function unknownMethod(path: string): GrpcStatus {
   const [, service = "", method = ""] = path.split("/");
   return { code: grpcCodes.unimplemented, message: `unknown method ${method} for service ${service}` };
@@ -131,7 +145,7 @@ class Call implements GrpcCall {
   private hasBegun = false;
 
   constructor(
-    private readonly stream: AnswerStream,
+    protected readonly stream: AnswerStream,
     private readonly headers: readonly HeaderField[],
   ) {}
 
@@ -160,19 +174,20 @@ class Call implements GrpcCall {
   send(write: WriteMessage): void {
     if (this.isOver) return;
     this.begin();
-    const message = framed(write);
-    this.stream.write(message.length < largeBytes ? new Uint8Array(message) : takeScratch());
+    if (this.encode(write) !== null) this.stream.write(takeScratch());
   }
 
   respond(write: WriteMessage): void {
     if (this.isOver) return;
-    const message = framed(write);
+    const message = this.encode(write);
+    if (message === null) return;
     if (message.length < largeBytes && !this.hasBegun) {
       this.isOver = true;
       return this.stream.answer(goodAnswer, message);
     }
+    const owned = takeScratch();
     this.begin();
-    this.stream.write(takeScratch());
+    this.stream.write(owned);
     this.end();
   }
 
@@ -191,6 +206,17 @@ class Call implements GrpcCall {
       { name: "grpc-message", value: escaped(message) },
     ];
     this.stream.finish(encodeHeaders(fields));
+  }
+
+  /** Responses are often encoded in a callback of the node's event loop, which an exception must not reach. */
+  private encode(write: WriteMessage): Uint8Array | null {
+    try {
+      return framed(write);
+    } catch (error) {
+      this.stream.fail(error);
+      this.isOver = true;
+      return null;
+    }
   }
 
   /** Sends the headers of the answer: clients may wait for them before the first message. */
@@ -213,7 +239,8 @@ function framed(write: WriteMessage): Uint8Array {
 
 /** What is in {@link scratch}, which is exchanged for a small one: a large answer must not keep its room. */
 function takeScratch(): Uint8Array {
-  const taken = scratch.take();
+  if (scratch.length < largeBytes) return scratch.copied();
+  const taken = scratch.peek();
   scratch = new ByteWriter(16 * 1024);
   return taken;
 }
@@ -255,8 +282,11 @@ class CallReceiver implements RequestReceiver {
     this.receiver.drained?.();
   }
 
-  cancelled(): boolean {
+  closed(): void {
     this.reader.release();
+  }
+
+  cancelled(): boolean {
     this.receiver.cancelled();
     this.call.abandon();
     return false;
@@ -267,6 +297,7 @@ interface UnaryOptions {
   readonly method: GrpcMethod & { readonly kind: "unary" };
   readonly messageBytesMax: number;
   readonly budget: Budget;
+  readonly isPaced: boolean;
 }
 
 /** A call with one message each way, which mostly comes in one piece. */
@@ -274,6 +305,8 @@ class UnaryCall extends Call implements RequestReceiver {
   /** Null while nothing has come, and where it came in one piece. */
   private reader: MessageReader | null = null;
   private hasStarted = false;
+  /** What the message takes from the budget while the call waits for the pacer. */
+  private waitingBytes = 0;
   private giveUp: (() => void) | undefined = undefined;
 
   constructor(
@@ -293,9 +326,14 @@ class UnaryCall extends Call implements RequestReceiver {
     // There is one answer, which is complete when it is sent.
   }
 
+  closed(): void {
+    this.reader?.release();
+    this.options.budget.bytesLeft += this.waitingBytes;
+    this.waitingBytes = 0;
+  }
+
   /** A call that cannot be given up ends by itself. */
   cancelled(): boolean {
-    this.reader?.release();
     this.giveUp?.();
     if (!this.hasStarted || this.giveUp !== undefined) this.abandon();
     return !this.isOver;
@@ -307,6 +345,14 @@ class UnaryCall extends Call implements RequestReceiver {
   }
 
   private start(message: Uint8Array): void {
+    if (!this.options.isPaced) return this.run(message);
+    this.waitingBytes = message.length;
+    this.options.budget.bytesLeft -= message.length;
+    this.stream.pace(() => this.run(message));
+  }
+
+  private run(message: Uint8Array): void {
+    this.closed();
     this.hasStarted = true;
     this.giveUp = this.options.method.call(message, this);
   }
@@ -317,7 +363,7 @@ class UnaryCall extends Call implements RequestReceiver {
     const problem = this.isOver ? null : reader.push(bytes);
     if (problem !== null) this.end(problem);
     if (this.isOver) return reader.release();
-    if (!isLast) return;
+    if (!isLast && reader.count <= 1) return;
     const message = reader.next();
     const isMore = message !== null && reader.next() !== null;
     reader.release();

@@ -1,74 +1,73 @@
-/** Cuts the messages of one gRPC call out of the parts in which they come, within what all calls together may keep. */
+/** Extracts the messages of one gRPC call from its DATA frames, within a memory budget that all calls share. */
 import { u32At } from "../../lib/byte_reader.ts";
+import { RingQueue } from "../../lib/ring_queue.ts";
+import { InputBuffer } from "../http/input_buffer.ts";
 import { grpcCodes, type GrpcStatus } from "./status.ts";
 
-/** What messages that are not complete may still take, of all calls together. */
+/** The memory that is left for received messages that have not been handled yet. */
 export interface Budget {
   bytesLeft: number;
 }
 
-/** Before each message: whether it is compressed, and its length. */
+/** A compression flag and a length precede each message. */
 const prefixBytes = 5;
 
 export class MessageReader {
-  private parts: Uint8Array[] = [];
-  private bytes = 0;
+  /** The incomplete message, with its prefix. */
+  private readonly partial = new InputBuffer();
+  private readonly complete = new RingQueue<Uint8Array>();
+  private heldBytes = 0;
 
   constructor(
     private readonly messageBytesMax: number,
     private readonly budget: Budget,
   ) {}
 
-  /** Takes in a part. Returns why the call cannot go on, if it cannot. */
+  /** The number of complete messages. */
+  get count(): number {
+    return this.complete.length;
+  }
+
+  /** Adds the payload of a frame. Returns the status that must end the call, if any. */
   push(part: Uint8Array): GrpcStatus | null {
-    if (part.length > 0) {
-      this.parts.push(part);
-      this.bytes += part.length;
-      this.budget.bytesLeft -= part.length;
+    const { partial } = this;
+    this.hold(part.length);
+    for (let rest = part; rest.length > 0; ) {
+      const start = partial.length === 0 ? rest : partial.bytes;
+      const wanted = start.length < prefixBytes ? prefixBytes : prefixBytes + u32At(start, 1);
+      const piece = rest.subarray(0, wanted - partial.length);
+      rest = rest.subarray(piece.length);
+      partial.push(piece, wanted);
+      if (partial.length < prefixBytes) break;
+      const length = u32At(partial.bytes, 1);
+      if (partial.bytes[0] !== 0)
+        return { code: grpcCodes.unimplemented, message: "the message is compressed, which this server does not support" };
+      if (length > this.messageBytesMax) {
+        const message = `grpc: received message larger than max (${length} vs. ${this.messageBytesMax})`;
+        return { code: grpcCodes.resourceExhausted, message };
+      }
+      if (partial.length === prefixBytes + length) this.complete.push(partial.take().subarray(prefixBytes));
     }
-    if (this.bytes < prefixBytes) return null;
-    const head = this.head();
-    const length = u32At(head, 1);
-    if (head[0] !== 0)
-      return {
-        code: grpcCodes.unimplemented,
-        message: "the message is compressed, which this server does not support",
-      };
-    if (length > this.messageBytesMax) {
-      const message = `grpc: received message larger than max (${length} vs. ${this.messageBytesMax})`;
-      return { code: grpcCodes.resourceExhausted, message };
-    }
-    if (this.budget.bytesLeft >= 0 || this.bytes >= prefixBytes + length) return null;
+    if (this.budget.bytesLeft >= 0 || partial.length === 0) return null;
     return { code: grpcCodes.resourceExhausted, message: "too many requests are being received at once" };
   }
 
-  /** The next complete message; null until there is one. */
+  /** The next complete message, or null. */
   next(): Uint8Array | null {
-    if (this.bytes < prefixBytes) return null;
-    const end = prefixBytes + u32At(this.head(), 1);
-    if (this.bytes < end) return null;
-    const [first = new Uint8Array(0)] = this.parts;
-    const whole = first.length >= end ? first : Buffer.concat(this.parts);
-    const others = first.length >= end ? this.parts.slice(1) : [];
-    this.parts = whole.length > end ? [whole.subarray(end), ...others] : others;
-    this.bytes -= end;
-    this.budget.bytesLeft += end;
-    return whole.subarray(prefixBytes, end);
+    const message = this.complete.shift() ?? null;
+    if (message !== null) this.hold(-prefixBytes - message.length);
+    return message;
   }
 
-  /** Forgets what is not complete. */
+  /** Discards everything and returns its memory to the budget. */
   release(): void {
-    this.budget.bytesLeft += this.bytes;
-    this.bytes = 0;
-    this.parts = [];
+    this.hold(-this.heldBytes);
+    this.partial.skip();
+    if (this.complete.length > 0) this.complete.clear();
   }
 
-  /** At least the bytes before the next message, in one piece. */
-  private head(): Uint8Array {
-    const [first = new Uint8Array(0)] = this.parts;
-    if (first.length >= prefixBytes) return first;
-    const whole = Buffer.concat(this.parts);
-    this.parts = [whole];
-    return whole;
+  private hold(bytes: number): void {
+    this.heldBytes += bytes;
+    this.budget.bytesLeft -= bytes;
   }
 }

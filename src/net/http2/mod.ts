@@ -1,8 +1,9 @@
 /**
  * A server of HTTP/2 and gRPC on the TCP of either runtime. It knows no service.
  *
- * `server` takes connections, `connection` reads their frames, `stream` sends one answer within the windows of its client, `hpack_*` and
- * `huffman` are the headers, `grpc` leads messages to the methods that answer them, and `client` is the other side.
+ * `connection` reads frames, `stream` sends one response under flow control, and `response_pacer` delays reads for a
+ * slow client. `header_blocks`, `hpack_*` and `huffman` handle headers. `grpc` dispatches calls to methods,
+ * `plain_request` serves all other requests, and `client` is a gRPC client.
  */
 export { type CallListener, GrpcClient, type GrpcClientOptions, GrpcError, type OpenCall } from "./client.ts";
 export type { Http2Limits } from "./connection.ts";
@@ -15,4 +16,4 @@ export {
   type WriteMessage,
 } from "./grpc.ts";
 export { grpcCodes, type GrpcStatus } from "./status.ts";
-export { Http2Server } from "./server.ts";
+export { serveHttp2 } from "./server.ts";

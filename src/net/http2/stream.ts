@@ -1,51 +1,75 @@
-/** One request on a connection, and the part of its answer that the client has no room for yet. */
-import type { ClientConnection } from "../http/client_connection.ts";
+/** One HTTP/2 stream: its flow control in both directions, and the response data that waits for the client. */
 import type { ByteWriter } from "../../lib/byte_writer.ts";
+import { RingQueue } from "../../lib/ring_queue.ts";
+import type { ClientConnection } from "../http/client_connection.ts";
+import { reportInternalError } from "../http/failure_boundary.ts";
+import { backlogBytesMax } from "../http/limits.ts";
 import type { AnswerFrames } from "./answer_frames.ts";
-import { frameBytesMax, frameFlags, frameTypes, writeFrameHeader } from "./frames.ts";
+import { errorCodes, frameBytesMax, frameFlags, frameTypes, writeFrameHeader } from "./frames.ts";
+import type { ResponsePacer } from "./response_pacer.ts";
 import type { AnswerStream, RequestReceiver } from "./types.ts";
 
-/** From less than this on, a stream that was full takes more. Bytes. */
-const drainedBytes = 64 * 1024;
+/** Data that all streams of a connection may hold. A stream that adds to it beyond this size is reset. */
+const heldBytesMax = 256 * 1024 * 1024;
+/** The memory that a queued buffer takes in addition to its content. */
+const bufferOverheadBytes = 128;
+/** HPACK's instruction to shrink the dynamic table to zero. Our encoder never uses that table. */
+const emptyTable = Uint8Array.of(0x20);
 
-/** What streams share: the connection's window, and its way out. */
+/** The connection, as its streams use it. */
 export interface StreamPort {
-  /** How much the client takes on all streams together. Bytes. */
+  /** The connection's send window. */
   windowBytes: number;
+  /** Queued response data, and request data that arrived for paused streams. */
+  heldBytes: number;
+  /** Whether the next header block must acknowledge a new table size (RFC 9113 §4.3.1). */
+  owesTableUpdate: boolean;
+  readonly limits: { readonly streamWindowBytes: number };
+  readonly pacer: ResponsePacer;
   readonly client: ClientConnection;
-  /** Whether so much waits for the network that data should not be added. */
+  /** Whether the socket has too much unsent output to accept data. */
   readonly isFull: boolean;
-  /** Where frames are written. */
   readonly output: ByteWriter;
-  /** Frames were written. */
+  /** Frames were appended to `output`. */
   written(): void;
-  /** The stream has data that waits for room. */
+  /** The stream has data that waits for a window or for the socket. */
   blocked(stream: Http2Stream): void;
-  /** The answer has ended. */
+  /** The response has ended. */
   finished(stream: Http2Stream): void;
+  grant(stream: number, bytes: number): void;
+  reset(stream: number, code: number): void;
 }
 
 export class Http2Stream implements AnswerStream {
   receiver: RequestReceiver | null = null;
-  /** Whether all of the request has come. */
+  /** Whether the whole request has arrived. */
   hasRequest = false;
-  /** Whether the answer has ended. */
+  /** Whether the response has ended. */
   isFinished = false;
-  /** Whether nobody reads the answer. */
+  /** Whether the stream was reset or the connection closed. */
   isAbandoned = false;
-  /** What came and was not granted again. Bytes. */
-  receivedBytes = 0;
-  /** Null where nothing ever waited. */
-  private queue: Uint8Array[] | null = null;
-  private queuedBytes = 0;
+  drainsRequest = false;
+  chargedBytes = 0;
+  unreadBytes = 0;
+  /** What is left of the declared content length. Null if none was declared. */
+  missingBytes: number | null = null;
+  /** When a sweep first found the stream waiting for the client. Sending data clears it. */
+  stalledSince: number | null = null;
+  /** Received bytes for which the window has not been extended yet. */
+  private receivedBytes = 0;
+  /** Bytes received since the receiver paused the stream. Null unless paused. */
+  private pausedBytes: number | null = null;
+  private queue: RingQueue<Uint8Array> | null = null;
+  /** The part of the first queued buffer that was sent. */
+  private sentBytes = 0;
   private wasFull = false;
-  /** The end of the answer, which waits for the data before it. */
+  private isEnding = false;
   private trailers: Uint8Array | null = null;
 
   constructor(
     readonly id: number,
     private readonly port: StreamPort,
-    /** How much the client takes on this stream; negative after it has changed its mind. Bytes. */
+    /** The stream's send window. Negative if the client has lowered its initial window. */
     public windowBytes: number,
   ) {}
 
@@ -53,8 +77,51 @@ export class Http2Stream implements AnswerStream {
     return this.port.client;
   }
 
-  get unreadBytes(): number {
-    return this.queuedBytes;
+  /** Delivers request data. `frameBytes` includes the padding, which counts for flow control. */
+  receive(data: Uint8Array, frameBytes: number, isLast: boolean): void {
+    this.receivedBytes += frameBytes;
+    if (this.receivedBytes > this.port.limits.streamWindowBytes) return this.reset(errorCodes.flowControl);
+    if (this.missingBytes !== null) {
+      this.missingBytes -= data.length;
+      if (this.missingBytes < 0 || (isLast && this.missingBytes > 0)) return this.reset(errorCodes.protocol);
+    }
+    if (this.pausedBytes !== null) {
+      if (!this.hold(data.length)) return;
+      this.pausedBytes += data.length;
+    }
+    this.hasRequest = isLast;
+    this.maybeGrant();
+    if (this.isFinished) return isLast ? this.port.finished(this) : undefined;
+    try {
+      this.receiver?.data(data, isLast);
+    } catch (error) {
+      this.fail(error);
+    }
+  }
+
+  pause(): void {
+    this.pausedBytes ??= 0;
+  }
+
+  resume(): void {
+    this.port.heldBytes -= this.pausedBytes ?? 0;
+    this.pausedBytes = null;
+    this.maybeGrant();
+  }
+
+  pace(start: () => void): void {
+    this.port.pacer.add(this, start);
+  }
+
+  reset(code: number): void {
+    if (!this.isAbandoned) this.port.reset(this.id, code);
+  }
+
+  /** Ends this stream after an exception in its handler. The other streams of the connection continue. */
+  fail(error: unknown): void {
+    reportInternalError("request", error);
+    this.reset(errorCodes.internal);
+    this.end();
   }
 
   begin(headers: Uint8Array): void {
@@ -64,85 +131,110 @@ export class Http2Stream implements AnswerStream {
 
   write(bytes: Uint8Array): void {
     if (this.isAbandoned || this.isFinished || bytes.length === 0) return;
-    (this.queue ??= []).push(bytes);
-    this.queuedBytes += bytes.length;
+    if (!this.hold(bytes.length + bufferOverheadBytes)) return;
+    this.port.pacer.responded(this, bytes.length);
+    (this.queue ??= new RingQueue()).push(bytes);
+    this.unreadBytes += bytes.length;
     this.pump();
   }
 
-  finish(trailers: Uint8Array): void {
-    if (this.isFinished || this.trailers !== null) return;
+  finish(trailers: Uint8Array | null): void {
+    if (this.isFinished || this.isEnding) return;
+    this.isEnding = true;
     this.trailers = trailers;
     this.pump();
   }
 
   answer(frames: AnswerFrames, body: Uint8Array): void {
+    if (this.isFinished) return;
     const { port } = this;
-    const { length } = body;
-    if (
-      this.isAbandoned ||
-      length > this.windowBytes ||
-      length > port.windowBytes ||
-      length > frameBytesMax ||
-      port.isFull
-    )
-      return this.answerInParts(frames, body);
+    if (this.isAbandoned || body.length > this.roomBytes() || port.owesTableUpdate) {
+      this.begin(frames.headers);
+      this.write(new Uint8Array(body));
+      return this.finish(frames.trailers);
+    }
     frames.write(port.output, this.id, body);
-    port.windowBytes -= length;
-    this.isFinished = true;
-    port.finished(this);
-    port.written();
+    port.windowBytes -= body.length;
+    port.pacer.responded(this, body.length);
+    this.close();
   }
 
-  private answerInParts({ headers, trailers }: AnswerFrames, body: Uint8Array): void {
-    this.begin(headers);
-    if (!this.isAbandoned) this.write(new Uint8Array(body));
-    this.finish(trailers);
-  }
-
-  /** Sends what there is room for. */
+  /** Sends as much as the windows and the socket allow. */
   pump(): void {
     const { port } = this;
-    const queue = this.queue ?? [];
-    for (let first = queue[0]; first !== undefined && !this.isAbandoned; first = queue[0]) {
-      const length = Math.min(first.length, this.windowBytes, port.windowBytes, frameBytesMax);
-      if (length <= 0 || port.isFull) {
+    for (let first = this.queue?.peek(); first !== undefined; first = this.queue?.peek()) {
+      const length = Math.min(first.length - this.sentBytes, this.roomBytes());
+      if (length <= 0) {
         this.wasFull = true;
-        port.written();
         return port.blocked(this);
       }
-      this.writeData(first, 0, length);
-      this.queuedBytes -= length;
-      if (length === first.length) queue.shift();
-      else queue[0] = first.subarray(length);
+      this.writeData(first, length);
     }
-    if (this.trailers !== null) return this.end(this.trailers);
-    port.written();
-    if (!this.wasFull || this.queuedBytes > drainedBytes) return;
+    if (this.isEnding) return this.end();
+    if (!this.wasFull || this.isAbandoned) return;
     this.wasFull = false;
+    this.maybeGrant();
     this.receiver?.drained();
   }
 
-  /** The client is gone, or does not want the answer. */
+  /** The stream was reset or the connection closed. */
   abandon(): void {
     if (this.isAbandoned) return;
     this.isAbandoned = true;
+    this.port.heldBytes -= this.unreadBytes + (this.queue?.length ?? 0) * bufferOverheadBytes;
     this.queue = null;
-    this.queuedBytes = 0;
+    this.unreadBytes = 0;
     if (this.isFinished) return;
-    const isWorking = this.trailers === null && this.receiver?.cancelled() === true;
-    if (!isWorking) this.end(new Uint8Array(0));
+    try {
+      const isWorking = !this.isEnding && this.receiver?.cancelled() === true;
+      if (!isWorking) this.end();
+    } catch (error) {
+      this.fail(error);
+    }
   }
 
-  private end(trailers: Uint8Array): void {
+  private roomBytes(): number {
+    return this.port.isFull ? 0 : Math.min(this.windowBytes, this.port.windowBytes, frameBytesMax);
+  }
+
+  private hold(bytes: number): boolean {
+    const hasRoom = this.port.heldBytes < heldBytesMax || this.unreadBytes + (this.pausedBytes ?? 0) + bytes <= frameBytesMax;
+    if (hasRoom) this.port.heldBytes += bytes;
+    else this.reset(errorCodes.calm);
+    return hasRoom;
+  }
+
+  /** A client that does not read its responses gets no window for further requests. */
+  private maybeGrant(): void {
+    if (this.hasRequest || this.isAbandoned || this.pausedBytes !== null || this.unreadBytes > backlogBytesMax) return;
+    if (this.receivedBytes * 2 <= this.port.limits.streamWindowBytes) return;
+    this.port.grant(this.id, this.receivedBytes);
+    this.receivedBytes = 0;
+  }
+
+  private end(): void {
     if (this.isFinished) return;
+    if (!this.isAbandoned) {
+      const flags = frameFlags.endStream;
+      if (this.trailers !== null) this.writeHeaders(this.trailers, flags);
+      else writeFrameHeader(this.port.output, { type: frameTypes.data, flags, stream: this.id, length: 0 });
+    }
+    this.close();
+  }
+
+  private close(): void {
     this.isFinished = true;
-    if (!this.isAbandoned) this.writeHeaders(trailers, frameFlags.endStream);
+    this.resume();
+    this.receiver?.closed?.();
+    this.port.pacer.delete(this);
     this.port.finished(this);
     this.port.written();
   }
 
-  private writeHeaders(block: Uint8Array, flags: number): void {
-    const { output } = this.port;
+  private writeHeaders(fields: Uint8Array, flags: number): void {
+    const { output, owesTableUpdate } = this.port;
+    const block = owesTableUpdate ? Buffer.concat([emptyTable, fields]) : fields;
+    this.port.owesTableUpdate = false;
     const first = Math.min(block.length, frameBytesMax);
     const isWhole = first === block.length;
     const type = frameTypes.headers;
@@ -161,12 +253,21 @@ export class Http2Stream implements AnswerStream {
     }
   }
 
-  private writeData(bytes: Uint8Array, start: number, end: number): void {
-    const { output } = this.port;
-    const length = end - start;
-    writeFrameHeader(output, { type: frameTypes.data, flags: 0, stream: this.id, length });
-    output.copy(bytes, start, end);
+  private writeData(first: Uint8Array, length: number): void {
+    const { port } = this;
+    writeFrameHeader(port.output, { type: frameTypes.data, flags: 0, stream: this.id, length });
+    port.output.copy(first, this.sentBytes, this.sentBytes + length);
+    this.stalledSince = null;
+    this.sentBytes += length;
+    this.unreadBytes -= length;
     this.windowBytes -= length;
-    this.port.windowBytes -= length;
+    port.windowBytes -= length;
+    port.heldBytes -= length;
+    if (this.sentBytes === first.length) {
+      this.queue?.shift();
+      this.sentBytes = 0;
+      port.heldBytes -= bufferOverheadBytes;
+    }
+    port.written(); // flushes in slices, so that the output buffer never holds a whole large response
   }
 }

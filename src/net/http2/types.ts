@@ -16,6 +16,8 @@ export interface RequestReceiver {
   drained(): void;
   /** The client has given up, or is gone: nothing follows. Returns whether work goes on that ends with {@link AnswerStream.finish}. */
   cancelled(): boolean;
+  /** The response has ended, in whatever way. No more data is delivered. */
+  closed?(): void;
 }
 
 /** The answer to one request. Does nothing after its end. */
@@ -27,8 +29,19 @@ export interface AnswerStream {
   begin(headers: Uint8Array): void;
   /** Sends a part of the body, as fast as the client takes it. `bytes` must not change any more. */
   write(bytes: Uint8Array): void;
-  /** Ends the answer with a header block behind the body. */
-  finish(trailers: Uint8Array): void;
+  /** Ends the response after its body, with or without trailers. */
+  finish(trailers: Uint8Array | null): void;
   /** All three at once, which is the cheapest. `body` may change afterwards. */
   answer(frames: AnswerFrames, body: Uint8Array): void;
+  /** Whether to discard the rest of a request after an early response. Otherwise the stream is reset. */
+  drainsRequest: boolean;
+  /** Aborts the stream with an HTTP/2 error code. */
+  reset(code: number): void;
+  /** Reports an exception of the handler and aborts the stream. */
+  fail(error: unknown): void;
+  /** Stops and restarts extending the client's window for this stream. */
+  pause(): void;
+  resume(): void;
+  /** Calls `start` when the connection has room for another response, unless the stream is cancelled first. */
+  pace(start: () => void): void;
 }

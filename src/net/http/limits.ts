@@ -1,0 +1,31 @@
+/** The limits that HTTP/1.1, WebSocket and HTTP/2 connections share. */
+
+export interface ConnectionTimeouts {
+  /** How often the other timeouts are checked. */
+  readonly sweepMs: number;
+  /** How long a client may take to send a request head that it has started. */
+  readonly headMs: number;
+  /** How long a client may read nothing while output waits for it. */
+  readonly stallMs: number;
+  /** How long a fully sent connection waits for the client to close it (RFC 9112 §9.6). */
+  readonly lingerMs: number;
+  /** The ping interval of WebSocket and HTTP/2. A client that is silent for a whole interval is disconnected. */
+  readonly pingMs: number;
+}
+
+export const defaultTimeouts: ConnectionTimeouts = {
+  sweepMs: 5000,
+  headMs: 60_000,
+  stallMs: 60_000,
+  lingerMs: 30_000,
+  pingMs: 60_000,
+};
+
+/** The largest request head or trailer section. A key of 8 KiB takes three times as much in a path. */
+export const headBytesMax = 64 * 1024;
+
+/** Unsent output above which a response waits for the client. Large bodies are written in slices of this size. */
+export const unsentBytesMax = 256 * 1024;
+
+/** Unsent output above which a WebSocket or a streaming call accepts no further requests. */
+export const backlogBytesMax = 1024 * 1024;
