@@ -124,6 +124,12 @@ groups:
         annotations:
           summary: "Node {{ $labels.peer }} lags {{ $value }} log entries"
           command: "proa cluster status --watch -e {{ $labels.instance }}"
+      - alert: ProaInternalErrors
+        expr: increase(proa_internal_errors_total[15m]) > 0
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} had an internal error: report the stack trace in its log as a bug"
+          command: "proa node status -e {{ $labels.instance }}"
       - alert: ProaRestarts
         expr: changes(process_start_time_seconds{job="proa"}[15m]) > 2
         labels: { severity: warning }

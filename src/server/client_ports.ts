@@ -6,6 +6,7 @@ import type { Logger } from "../lib/logger.ts";
 import { errorCode } from "../lib/system_errors.ts";
 import { formatHostPort, type HostPort, type ServerAddress } from "../local/server_list.ts";
 import { spareDescriptors } from "../net/http/descriptors.ts";
+import { containInternalErrors } from "../net/http/failure_boundary.ts";
 import type { Node } from "../node/mod.ts";
 import { machineOf } from "../runtime/machine.ts";
 import { systemClock } from "../runtime/system_clock.ts";
@@ -37,6 +38,7 @@ export async function openClientPorts(
   { runtime, logger }: Surroundings,
 ): ReturnType<typeof createService> {
   const { data, id } = settings;
+  running.defer(containInternalErrors(logger));
   const audit = auditOf(settings, logger);
   if (audit !== null) running.defer(() => audit.close());
   const { host: hostname, port } = serviceHere;

@@ -138,3 +138,14 @@ tests:
           - { labels: '{alertname="ProaSlowApply"}', value: 1 }
           - { labels: '{alertname="ProaSlowPeer"}', value: 1 }
           - { labels: '{alertname="ProaFollowerLags"}', value: 1 }
+
+  - name: one internal error
+    interval: 1m
+    input_series:
+      - { series: 'proa_internal_errors_total{instance="a",scope="request"}', values: "0x20 1x10" }
+      - { series: 'proa_internal_errors_total{instance="b",scope="request"}', values: "0x30" }
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 30m
+        exp_samples:
+          - { labels: '{alertname="ProaInternalErrors"}', value: 1 }

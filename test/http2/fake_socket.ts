@@ -27,7 +27,7 @@ export class FakeSocket implements ByteStream {
   private readonly frames = new FrameReader();
 
   constructor(handler: Http2Handler, more: Partial<Http2Limits> = {}) {
-    this.connection = new Http2Connection(this, handler, { ...limits, ...more }, () => undefined);
+    this.connection = new Http2Connection(this, handler, { ...limits, ...more });
   }
 
   write(bytes: Uint8Array): void {
@@ -52,6 +52,7 @@ export class FakeSocket implements ByteStream {
 
   greet(): void {
     this.connection.data(new Uint8Array(Buffer.from(preface)));
+    this.send("settings", 0);
   }
 
   /** Brings a frame to the server. */
@@ -63,7 +64,7 @@ export class FakeSocket implements ByteStream {
   }
 
   request(stream: number, isLast = true): void {
-    this.send("headers", stream, 4 | (isLast ? 1 : 0), encodeHeaders([{ name: ":method", value: "POST" }]));
+    this.send("headers", stream, 4 | (isLast ? 1 : 0), encodeHeaders([{ name: ":method", value: "POST" }, { name: ":scheme", value: "http" }, { name: ":path", value: "/" }]));
   }
 
   /** What the server has sent since the last call: `data 1 5` for five bytes on stream 1, with `!` at its end. */

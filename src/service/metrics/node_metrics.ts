@@ -1,4 +1,5 @@
 /** The metrics of a node as a whole: its connections to peers, its disk, its process and its build. */
+import { internalErrorCounts } from "../../net/http/failure_boundary.ts";
 import type { DataFigures, ProcessFigures } from "../../runtime/machine.ts";
 import type { Metric } from "./metric.ts";
 
@@ -40,6 +41,13 @@ const transport: readonly Metric[] = [
       { labels: { reason: "corrupt" }, value: status.transport.framesCorrupt },
       { labels: { reason: "foreign" }, value: status.transport.framesForeign },
     ],
+  },
+  {
+    name: "proa_internal_errors_total",
+    type: "counter",
+    help: "Unexpected exceptions that failed one connection, request or certificate reload. Each is a bug",
+    labels: ["scope"],
+    read: () => Object.entries(internalErrorCounts).map(([scope, value]) => ({ labels: { scope }, value })),
   },
 ];
 

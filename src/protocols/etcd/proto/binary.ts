@@ -1,12 +1,12 @@
 /** The bytes of messages, in both directions. Fields that are not known are passed over, as newer clients may send them. */
-import { ByteWriter } from "../../../lib/byte_writer.ts";
+import type { ByteWriter } from "../../../lib/byte_writer.ts";
 import { CorruptError } from "../../../lib/errors.ts";
 import { emptyValue, type Fields, type Id, type MessageOf, type MessageType, type NamedField } from "./schema.ts";
 
 /** How the value of a field is cut out. */
 const wireTypes = { varint: 0, fixed64: 1, bytes: 2, fixed32: 5 } as const;
 /** Messages in messages beyond this depth are refused: transactions nest as deep as a client likes. */
-const depthMax = 100;
+export const depthMax = 100;
 
 /** Reads a whole message; bytes are views. Throws {@link CorruptError}. */
 export function decodeMessage<F extends Fields>(type: MessageType<F>, source: Uint8Array): MessageOf<MessageType<F>> {
@@ -19,7 +19,7 @@ class Decoder {
   constructor(private readonly source: Uint8Array) {}
 
   message(type: MessageType<Fields>, end: number, depth: number): Record<string, unknown> {
-    if (depth > depthMax) throw new CorruptError("messages in messages without end");
+    if (depth > depthMax) throw new CorruptError(`messages are nested more than ${depthMax} deep`);
     const found: Record<string, unknown> = {};
     for (const field of type.list) found[field.name] = emptyValue(field);
     while (this.at < end) {
@@ -126,34 +126,70 @@ export function writeMessage<F extends Fields>(
   type: MessageType<F>,
   value: Partial<MessageOf<MessageType<F>>>,
 ): void {
-  const values: Readonly<Record<string, unknown>> = value;
-  for (const field of type.list) {
-    const content = values[field.name];
-    if (content === undefined || content === null) continue;
-    if (field.isRepeated) for (const item of content as readonly unknown[]) writeField(writer, field, item);
-    else if (!isEmpty(content)) writeField(writer, field, content);
+  const encoder = new Encoder(writer);
+  encoder.measure(type, value);
+  encoder.write(type, value);
+}
+
+type Values = Readonly<Record<string, unknown>>;
+
+/** Measures first and then writes, so that a value is copied once however deeply it is nested. */
+class Encoder {
+  /** The lengths of the nested messages, in the order in which they start. */
+  private readonly lengths: number[] = [];
+  private next = 0;
+
+  constructor(private readonly writer: ByteWriter) {}
+
+  measure(type: MessageType<Fields>, values: Values): number {
+    let bytes = 0;
+    for (const field of type.list) {
+      const content = values[field.name];
+      if (content === undefined || content === null) continue;
+      if (field.isRepeated) for (const item of content as readonly unknown[]) bytes += this.measureField(field, item);
+      else if (!isEmpty(content)) bytes += this.measureField(field, content);
+    }
+    return bytes;
+  }
+
+  write(type: MessageType<Fields>, values: Values): void {
+    for (const field of type.list) {
+      const content = values[field.name];
+      if (content === undefined || content === null) continue;
+      if (field.isRepeated) for (const item of content as readonly unknown[]) this.writeField(field, item);
+      else if (!isEmpty(content)) this.writeField(field, content);
+    }
+  }
+
+  private measureField({ number, kind, message: type }: NamedField, value: unknown): number {
+    const tagBytes = varintBytes(number * 8);
+    let length: number;
+    if (type !== null) {
+      const index = this.lengths.push(0) - 1;
+      length = this.lengths[index] = this.measure(type(), value as Values);
+    } else if (kind === "bytes") length = (value as Uint8Array).length;
+    else if (kind === "string") length = Buffer.byteLength(value as string);
+    else return tagBytes + (typeof value === "boolean" ? 1 : varintBytes(value as Id));
+    return tagBytes + varintBytes(length) + length;
+  }
+
+  private writeField({ number, kind, message: type }: NamedField, value: unknown): void {
+    const { writer } = this;
+    if (type !== null) {
+      writeVarint(writer, number * 8 + wireTypes.bytes);
+      writeVarint(writer, this.lengths[this.next++] ?? 0);
+      this.write(type(), value as Values);
+    } else if (kind === "bytes") writeBytes(writer, number, value as Uint8Array);
+    else if (kind === "string") writeBytes(writer, number, Buffer.from(value as string));
+    else {
+      writeVarint(writer, number * 8);
+      writeVarint(writer, typeof value === "boolean" ? 1 : (value as Id));
+    }
   }
 }
 
 function isEmpty(value: unknown): boolean {
   return value === 0 || value === false || value === "" || (value instanceof Uint8Array && value.length === 0);
-}
-
-function writeField(writer: ByteWriter, { number, kind, message: type }: NamedField, value: unknown): void {
-  switch (kind) {
-    case "bytes":
-      return writeBytes(writer, number, value as Uint8Array);
-    case "string":
-      return writeBytes(writer, number, Buffer.from(value as string));
-    case "message": {
-      const content = new ByteWriter(64);
-      if (type !== null) writeMessage(content, type(), value as Record<string, unknown>);
-      return writeBytes(writer, number, content.peek());
-    }
-    default:
-      writeVarint(writer, number * 8);
-      writeVarint(writer, typeof value === "boolean" ? 1 : (value as Id));
-  }
 }
 
 export function writeBytes(writer: ByteWriter, number: number, value: Uint8Array): void {
@@ -175,8 +211,10 @@ export function writeVarint(writer: ByteWriter, value: Id): void {
   writer.u8(rest);
 }
 
-/** The bytes that {@link writeVarint} appends for a number from 0. */
-export function varintBytes(value: number): number {
+/** The bytes that {@link writeVarint} appends. */
+export function varintBytes(value: Id): number {
+  if (typeof value === "bigint") return Math.ceil(BigInt.asUintN(64, value).toString(2).length / 7);
+  if (value < 0) return 10;
   let count = 1;
   for (let rest = value; rest >= 128; rest = Math.floor(rest / 128)) count++;
   return count;

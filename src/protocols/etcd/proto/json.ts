@@ -1,4 +1,7 @@
 /** Messages as JSON, as the gateway of etcd has them: names as in the API, bytes in base64, 64-bit numbers as texts. */
+import { readJsonText } from "../../../lib/json.ts";
+import { decodeText } from "../../../lib/text_encoding.ts";
+import { depthMax } from "./binary.ts";
 import { emptyValue, type Fields, type MessageOf, type MessageType, type NamedField } from "./schema.ts";
 
 /** A text that stands for no message of the wanted type. */
@@ -6,27 +9,45 @@ export class JsonMessageError extends Error {
   override readonly name = "JsonMessageError";
 }
 
-/** Takes names in camelCase as well, numbers as texts, and base64 of either alphabet. Throws {@link JsonMessageError}. */
-export function messageOfJson<F extends Fields>(type: MessageType<F>, json: unknown): MessageOf<MessageType<F>> {
-  return fromJson(type, json) as MessageOf<MessageType<F>>;
+/** Parses the JSON text of a message. An empty text is an empty message. Throws {@link JsonMessageError}. */
+export function parseMessage(type: MessageType<Fields>, bytes: Uint8Array): Record<string, unknown> {
+  const decoded = decodeText(bytes);
+  if (!decoded.ok) throw new JsonMessageError(`invalid JSON: ${decoded.reason}`);
+  const { text } = decoded;
+  const reading = readJsonText(text.trim() === "" ? "{}" : text);
+  if (!reading.ok) throw new JsonMessageError(`invalid JSON: ${reading.reason}`);
+  const json: unknown = /[:\s-]\d{16}/.test(text) ? JSON.parse(text, exactInteger) : reading.value;
+  return messageOfJson(type, json ?? {});
 }
 
-function fromJson(type: MessageType<Fields>, json: unknown): Record<string, unknown> {
+/** Clients send 64-bit ids as bare numbers, which a double would round. */
+function exactInteger(_name: string, value: unknown, { source = "" }: { readonly source?: string } = {}): unknown {
+  return typeof value === "number" && /^-?\d{16,20}$/.test(source) ? BigInt(source) : value;
+}
+
+/** Takes names in camelCase as well, numbers as texts, and base64 of either alphabet. Throws {@link JsonMessageError}. */
+export function messageOfJson<F extends Fields>(type: MessageType<F>, json: unknown): MessageOf<MessageType<F>> {
+  return fromJson(type, json, 0) as MessageOf<MessageType<F>>;
+}
+
+function fromJson(type: MessageType<Fields>, json: unknown, depth: number): Record<string, unknown> {
+  if (depth > depthMax) throw new JsonMessageError(`messages are nested more than ${depthMax} deep`);
   if (typeof json !== "object" || json === null || Array.isArray(json))
     throw new JsonMessageError("json: cannot unmarshal a value that is no object into a message");
   const found: Record<string, unknown> = {};
-  for (const field of type.list) found[field.name] = emptyValue(field);
-  for (const [name, value] of Object.entries(json)) {
-    const field = type.list.find((other) => other.name === name || camelCase(other.name) === name);
-    if (field === undefined || value === null) continue; // clients of a newer etcd send more than there is here
-    if (!field.isRepeated) found[field.name] = valueOfJson(field, value);
-    else if (Array.isArray(value)) found[field.name] = value.map((item) => valueOfJson(field, item));
+  const values = json as Readonly<Record<string, unknown>>;
+  // Unknown fields are ignored, because clients of a newer etcd send them.
+  for (const field of type.list) {
+    const value = values[field.name] ?? values[camelCase(field.name)] ?? null;
+    if (value === null) found[field.name] = emptyValue(field);
+    else    if (!field.isRepeated) found[field.name] = valueOfJson(field, value, depth);
+    else if (Array.isArray(value)) found[field.name] = value.map((item) => valueOfJson(field, item, depth));
     else throw wrong(field, value);
   }
   return found;
 }
 
-function valueOfJson(field: NamedField, value: unknown): unknown {
+function valueOfJson(field: NamedField, value: unknown, depth: number): unknown {
   switch (field.kind) {
     case "bytes":
       if (typeof value !== "string" || !/^[A-Za-z0-9+/_-]*={0,2}$/.test(value)) throw wrong(field, value);
@@ -43,22 +64,25 @@ function valueOfJson(field: NamedField, value: unknown): unknown {
       return number;
     }
     case "message":
-      return field.message === null ? null : fromJson(field.message(), value);
+      return field.message === null ? null : fromJson(field.message(), value, depth + 1);
     default:
       return integer(field, value);
   }
 }
 
 function integer(field: NamedField, value: unknown): number | bigint {
-  const text = typeof value === "string" || typeof value === "number" ? String(value) : "";
+  const text = typeof value === "string" || typeof value === "number" || typeof value === "bigint" ? String(value) : "";
   if (!/^-?\d{1,20}$/.test(text)) throw wrong(field, value);
   const number = Number(text);
   if (Number.isSafeInteger(number)) return number;
-  return field.kind === "id" ? BigInt(text) : number > 0 ? Number.MAX_SAFE_INTEGER : Number.MIN_SAFE_INTEGER;
+  const exact = BigInt(text);
+  if (exact >= 2n ** 64n || exact < -(2n ** 63n)) throw wrong(field, value);
+  return field.kind === "id" ? exact : number > 0 ? Number.MAX_SAFE_INTEGER : Number.MIN_SAFE_INTEGER;
 }
 
 function wrong({ name }: NamedField, value: unknown): JsonMessageError {
-  return new JsonMessageError(`invalid value for field ${name}: ${JSON.stringify(value).slice(0, 100)}`);
+  const text = JSON.stringify(value, (_, item: unknown) => (typeof item === "bigint" ? Number(item) : item));
+  return new JsonMessageError(`invalid value for field ${name}: ${text.slice(0, 100)}`);
 }
 
 /** What holds nothing is left out. */
@@ -82,7 +106,7 @@ export function jsonOfMessage<F extends Fields>(
 function jsonOfValue(field: NamedField, value: unknown): unknown {
   switch (field.kind) {
     case "bytes":
-      return Buffer.from(value as Uint8Array).toString("base64");
+      return base64Of(value as Uint8Array);
     case "int64":
     case "id":
       return String(value);
@@ -95,6 +119,18 @@ function jsonOfValue(field: NamedField, value: unknown): unknown {
   }
 }
 
+function base64Of({ buffer, byteOffset, length }: Uint8Array): string {
+  return Buffer.from(buffer, byteOffset, length).toString("base64");
+}
+
+/** Keyed by the field names of the schema, so it stays small. */
+const camelNames = new Map<string, string>();
+
 function camelCase(name: string): string {
-  return name.replaceAll(/_([a-z])/g, (_, letter: string) => letter.toUpperCase());
+  let camel = camelNames.get(name);
+  if (camel === undefined) {
+    camel = name.replaceAll(/_([a-z])/g, (_, letter: string) => letter.toUpperCase());
+    camelNames.set(name, camel);
+  }
+  return camel;
 }
