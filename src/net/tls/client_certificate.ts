@@ -13,10 +13,12 @@ export function clientOf(socket: TLSSocket): ClientConnection {
   return { ...base, certificate: null, certificateProblem: problemOf(shown, String(socket.authorizationError)) };
 }
 
-function certificateOf({ subject, subjectaltname = "", serialNumber, raw }: PeerCertificate): ClientCertificate {
+function certificateOf(shown: PeerCertificate): ClientCertificate {
+  const { subjectaltname = "", serialNumber, raw } = shown;
+  const { subject }: Partial<PeerCertificate> = shown; // missing if the subject is empty
   return {
-    commonName: valuesOf(subject.CN)[0] ?? "",
-    organizations: valuesOf(subject.O),
+    commonName: valuesOf(subject?.CN)[0] ?? "",
+    organizations: valuesOf(subject?.O),
     alternativeNames: alternativeNamesOf(subjectaltname),
     serialNumber,
     isServer: usagesIn(raw)?.includes("server") ?? true,

@@ -1,5 +1,6 @@
 /** What certificates say: whose they are, for what, since when and until when. Answers in plain values, for checks, errors and `proa cert show`. */
 import { createPrivateKey, type KeyObject, X509Certificate } from "node:crypto";
+import { readJsonText } from "../../lib/json.ts";
 import { quoteWord } from "../../lib/shell_quote.ts";
 import { type PemFile, tlsError } from "./pem.ts";
 
@@ -32,7 +33,10 @@ export function parseCertificate(pem: string | Uint8Array, path: string): X509Ce
 }
 
 export function factsOf(certificate: X509Certificate): CertificateFacts {
-  const { subject, issuer, subjectAltName, serialNumber, fingerprint256, ca } = certificate;
+  // An empty name is valid (RFC 5280 §4.1.2.6), and the runtimes report it as undefined despite their types.
+  const names: Partial<X509Certificate> = certificate;
+  const { subject = "", issuer = "" } = names;
+  const { subjectAltName, serialNumber, fingerprint256, ca } = certificate;
   const alternativeNames = alternativeNamesOf(subjectAltName ?? "");
   return {
     name: nameIn(subject) ?? alternativeNames[0]?.replace(/^[^:]*:/, "") ?? subject,
@@ -59,33 +63,51 @@ function oneLine(name: string): string {
 
 /** The names in a text such as `DNS:localhost, IP Address:127.0.0.1`, where one with a comma in it stands in quotes. */
 export function alternativeNamesOf(text: string): readonly string[] {
-  return [...text.matchAll(/([A-Za-z ]+):("(?:[^"\\]|\\.)*"|[^,]*)(?:, |$)/g)].map(([, kind = "", value = ""]) => {
-    const name = value.startsWith('"') ? String(JSON.parse(value)) : value;
+  return [...text.matchAll(/([A-Za-z ]{1,32}):("(?:[^"\\]|\\.)*"|[^,]*)(?:, |$)/g)].map(([, kind = "", value = ""]) => {
+    const quoted = value.startsWith('"') ? readJsonText(value) : null;
+const name = quoted?.ok === true ? String(quoted.value) : value;
     return kind === "IP Address" ? `IP:${shortAddress(name)}` : `${kind}:${name}`;
   });
 }
 
 /** `::1` for `0:0:0:0:0:0:0:1`. */
 function shortAddress(address: string): string {
-  return address.includes(":") ? new URL(`http://[${address}]`).hostname.slice(1, -1) : address;
+  return URL.canParse(`http://[${address}]`) ? new URL(`http://[${address}]`).hostname.slice(1, -1) : address;
 }
 
-const oidBytes = {
-  extendedKeyUsage: Buffer.from("0603551d25", "hex"),
-  server: Buffer.from("06082b06010505070301", "hex"),
-  client: Buffer.from("06082b06010505070302", "hex"),
-  any: Buffer.from("0604551d2500", "hex"),
-};
+/** The DER content of object identifiers, in hexadecimal. */
+const oids = { extendedKeyUsage: "551d25", server: "2b06010505070301", client: "2b06010505070302", any: "551d2500" };
+const extensionsTag = 0xa3;
 
-/** Read from the bytes themselves: neither runtime shows this extension in the same way. */
+/** The extended key usages (RFC 5280 §4.2.1.12), read from the DER because the runtimes report them differently. */
 export function usagesIn(der: Uint8Array): readonly Usage[] | null {
-  const bytes = Buffer.from(der);
-  const start = bytes.indexOf(oidBytes.extendedKeyUsage);
-  if (start === -1) return null;
-  const at = bytes.indexOf(0x30, start + oidBytes.extendedKeyUsage.length); // the list, after what marks it as critical
-  const list = bytes.subarray(at, at + 2 + (bytes[at + 1] ?? 0));
-  if (list.includes(oidBytes.any)) return null;
-  return (["server", "client"] as const).filter((usage) => list.includes(oidBytes[usage]));
+  const [certificate] = childrenOf({ content: Buffer.from(der) });
+  const [signedPart] = childrenOf(certificate);
+  const [extensions] = childrenOf(childrenOf(signedPart).find(({ tag }) => tag === extensionsTag));
+  const extension = childrenOf(extensions)
+    .map(childrenOf)
+    .find(([id]) => id?.content.toString("hex") === oids.extendedKeyUsage);
+  if (extension === undefined) return null;
+  const [list] = childrenOf(extension.at(-1));
+  const ids = childrenOf(list).map(({ content }) => content.toString("hex"));
+  return ids.includes(oids.any) ? null : (["server", "client"] as const).filter((usage) => ids.includes(oids[usage]));
+}
+
+interface DerValue {
+  readonly tag: number;
+  readonly content: Buffer;
+}
+
+function childrenOf(parent: Pick<DerValue, "content"> | undefined): readonly DerValue[] {
+  const children: DerValue[] = [];
+  for (let rest = parent?.content ?? Buffer.alloc(0); rest.length >= 2; ) {
+    const first = rest.readUInt8(1);
+    const start = first < 0x80 ? 2 : 2 + (first & 0x7f);
+    const length = first < 0x80 ? first : rest.subarray(2, start).reduce((sum, byte) => sum * 256 + byte, 0);
+    children.push({ tag: rest.readUInt8(0), content: rest.subarray(start, start + length) });
+    rest = rest.subarray(start + length);
+  }
+  return children;
 }
 
 /** The private key in `file`. Throws TLS_FAILED where it has none that can be used. */

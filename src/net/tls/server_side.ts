@@ -5,6 +5,7 @@
 import type { Socket } from "node:net";
 import { createServer, type Server, type TLSSocket } from "node:tls";
 import { PlainClient, type ClientConnection } from "../http/client_connection.ts";
+import { reportInternalError } from "../http/failure_boundary.ts";
 import type { Logger } from "../../lib/logger.ts";
 import { errorCode } from "../../lib/system_errors.ts";
 import { clientOf } from "./client_certificate.ts";
@@ -36,13 +37,13 @@ export class TlsServerSide {
 
   /** `done` is called once, after the client's first bytes or its handshake; never where the connection ends before. */
   unwrap(raw: Socket, done: Unwrapped): void {
-    raw.once("data", (first: Uint8Array) => {
+    raw.once("data", (first: Uint8Array) => guarded(raw, () => {
       raw.pause();
       raw.unshift(first);
       if (first[0] === handshakeRecord) this.shakeHands(raw, done);
       else if (this.options.acceptsPlain) done(raw, new PlainClient(() => raw.remoteAddress ?? ""));
       else raw.destroy();
-    });
+    }));
   }
 
   private shakeHands(raw: Socket, done: Unwrapped): void {
@@ -65,9 +66,20 @@ export class TlsServerSide {
 
   /** A server that never listens: it is handed its connections. */
   private server(): Server {
-    const { credentials, protocols } = this.options;
-    const material = credentials.current();
+    const material = this.options.credentials.current();
     if (this.engine?.material === material) return this.engine.server;
+    try {
+      this.engine = { material, server: this.newServer(material) };
+    } catch (error) {
+      if (this.engine === null) throw error;
+      reportInternalError("certificate", error);
+      this.engine = { material, server: this.engine.server }; // the previous certificate stays in use
+    }
+    return this.engine.server;
+  }
+
+  private newServer(material: TlsMaterial): Server {
+    const { protocols } = this.options;
     const server = createServer({
       ...material,
       minVersion: "TLSv1.2",
@@ -77,13 +89,21 @@ export class TlsServerSide {
       allowHalfOpen: true,
       ...(protocols !== undefined && { ALPNProtocols: [...protocols] }),
     });
-    server.on("secureConnection", (socket) => this.onSecure(socket));
+    server.on("secureConnection", (socket) => guarded(socket, () => this.onSecure(socket)));
     server.on("tlsClientError", (error, socket) => {
       this.options.logger.log("debug", "no TLS connection", { reason: errorCode(error) ?? error.message });
       socket.destroy();
     });
-    this.engine = { material, server };
     return server;
+  }
+}
+
+function guarded(socket: Socket, run: () => void): void {
+  try {
+    run();
+  } catch (error) {
+    reportInternalError("connection", error);
+    socket.destroy();
   }
 }
 
