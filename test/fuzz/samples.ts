@@ -1,7 +1,20 @@
 /** Valid input for each parser, and input at and just past each limit. */
 import { ByteWriter } from "../../src/lib/byte_writer.ts";
 import { writeDelete, writeGet, writePut } from "../../src/wire/mod.ts";
-import { bigEndian, concat, grpcCall, grpcMessage, handshake, http2Frame, http2Preface, httpRequest, type Part, postHeaders, protobuf, webSocketFrame } from "../http/wire_bytes.ts";
+import {
+  bigEndian,
+  concat,
+  grpcCall,
+  grpcMessage,
+  handshake,
+  http2Frame,
+  http2Preface,
+  httpRequest,
+  type Part,
+  postHeaders,
+  protobuf,
+  webSocketFrame,
+} from "../http/wire_bytes.ts";
 
 export type PortName = "service" | "etcd";
 
@@ -51,9 +64,28 @@ const range = { key: "YQ==", range_end: "Yg==", limit: 1, revision: 0, sort_orde
 const watch = { create_request: { key: "YQ==", range_end: "Yg==", start_revision: 0, watch_id: 7, filters: [1] } };
 
 export const samples: readonly Sample[] = [
-  { name: "HTTP/1.1 pipeline", port: "service", input: concat(httpRequest("PUT /v1/kv/%62?ttl=60s", "value"), "GET /v1/kv?prefix=b&limit=1 HTTP/1.0\r\n\r\n"), expected: '"value"' },
-  { name: "HTTP/1.1 chunks", port: "service", input: `${chunked}2;a=b\r\nva\r\n1\r\nl\r\n0\r\nt: 1\r\n\r\n`, expected: ok },
-  { name: "WebSocket", port: "service", input: concat(overWebSocket(2, rpcGet.subarray(0, 3)), webSocketFrame(0x89, "hi"), webSocketFrame(0x80, rpcGet.subarray(3))), expected: rpcOk },
+  {
+    name: "HTTP/1.1 pipeline",
+    port: "service",
+    input: concat(httpRequest("PUT /v1/kv/%62?ttl=60s", "value"), "GET /v1/kv?prefix=b&limit=1 HTTP/1.0\r\n\r\n"),
+    expected: '"value"',
+  },
+  {
+    name: "HTTP/1.1 chunks",
+    port: "service",
+    input: `${chunked}2;a=b\r\nva\r\n1\r\nl\r\n0\r\nt: 1\r\n\r\n`,
+    expected: ok,
+  },
+  {
+    name: "WebSocket",
+    port: "service",
+    input: concat(
+      overWebSocket(2, rpcGet.subarray(0, 3)),
+      webSocketFrame(0x89, "hi"),
+      webSocketFrame(0x80, rpcGet.subarray(3)),
+    ),
+    expected: rpcOk,
+  },
   {
     name: "HTTP/2 gRPC",
     port: "etcd",
@@ -71,20 +103,46 @@ export const samples: readonly Sample[] = [
   {
     name: "HTTP/2 JSON stream",
     port: "etcd",
-    input: concat(http2Preface, http2Frame([1, 4, 1], postHeaders("/v3/watch", "text/plain")), http2Frame([0, 0, 1], '{"create_request":{"key":"eg=="}}')),
+    input: concat(
+      http2Preface,
+      http2Frame([1, 4, 1], postHeaders("/v3/watch", "text/plain")),
+      http2Frame([0, 0, 1], '{"create_request":{"key":"eg=="}}'),
+    ),
     expected: '"created":true',
   },
-  { name: "HTTP/1.1 JSON stream", port: "etcd", input: httpRequest("POST /v3/lease/keepalive", '{"ID":1,"a":"\\"}"}\n{"ID":22}'), expected: '"ID":"22"' },
+  {
+    name: "HTTP/1.1 JSON stream",
+    port: "etcd",
+    input: httpRequest("POST /v3/lease/keepalive", '{"ID":1,"a":"\\"}"}\n{"ID":22}'),
+    expected: '"ID":"22"',
+  },
   rpc("get", rpcGet),
-  rpc("put", rpcRequest(1, (writer) => writePut(writer, { key, value: key, ifRevision: null }))),
-  rpc("delete", rpcRequest(1, (writer) => writeDelete(writer, { key, ifRevision: 5 }))),
+  rpc(
+    "put",
+    rpcRequest(1, (writer) => writePut(writer, { key, value: key, ifRevision: null })),
+  ),
+  rpc(
+    "delete",
+    rpcRequest(1, (writer) => writeDelete(writer, { key, ifRevision: 5 })),
+  ),
   grpc("KV/Range", protobuf({ 1: "a", 2: "b", 3: 1, 4: 0, 5: 1, 6: 1, 8: 1, 10: 1 })),
   grpc("KV/Put", protobuf({ 1: "a", 2: "value", 3: 0 })),
-  grpc("KV/Txn", protobuf({ 1: protobuf({ 1: 1, 2: 2, 3: "a", 6: 1 }), 2: protobuf({ 2: protobuf({ 1: "a", 2: "v" }) }), 3: protobuf({ 4: protobuf({ 2: protobuf({ 3: protobuf({ 1: "a" }) }) }) }) })),
+  grpc(
+    "KV/Txn",
+    protobuf({
+      1: protobuf({ 1: 1, 2: 2, 3: "a", 6: 1 }),
+      2: protobuf({ 2: protobuf({ 1: "a", 2: "v" }) }),
+      3: protobuf({ 4: protobuf({ 2: protobuf({ 3: protobuf({ 1: "a" }) }) }) }),
+    }),
+  ),
   grpc("Lease/LeaseGrant", protobuf({ 1: 5, 2: 0 })),
   grpc("Watch/Watch", protobuf({ 1: protobuf({ 1: "y", 2: "z", 3: 0, 5: [0, 1], 7: 7 }) }), "\x10\x07\x18\x01"),
   json("/v3/kv/range", range),
-  json("/v3/kv/txn", { compare: [{ key: "YQ==", target: 2, result: 1, mod_revision: 1 }], success: [{ request_put: { key: "YQ==", value: "YQ==", lease: 0 } }], failure: [{ requestDeleteRange: { key: "YQ==", prev_kv: true } }] }),
+  json("/v3/kv/txn", {
+    compare: [{ key: "YQ==", target: 2, result: 1, mod_revision: 1 }],
+    success: [{ request_put: { key: "YQ==", value: "YQ==", lease: 0 } }],
+    failure: [{ requestDeleteRange: { key: "YQ==", prev_kv: true } }],
+  }),
   json("/v3/watch", watch, '"created":true'),
   json("/v3/lease/grant", { TTL: 5, ID: 0 }),
   json("/v3/lease/timetolive", { ID: 1, keys: true }),
@@ -107,15 +165,78 @@ export const limits: readonly Limit[] = [
   ["key", "service", 8192, (n) => httpRequest(`PUT /v1/kv/${x(n)}`), ok, "TOO_LARGE"],
   ["value", "service", mib, (n) => httpRequest("PUT /v1/kv/x", x(n)), ok, "TOO_LARGE"],
   ["WebSocket ping", "service", 125, (n) => overWebSocket(0x89, x(n)), "\x8a\x7d", "\x03\xea"],
-  ["WebSocket message", "service", 4 * mib, (n) => overWebSocket(0x82, concat(rpcGet, x(n - rpcGet.length))), "rqid", "\x03\xf1"],
-  ["HTTP/2 frame", "etcd", 16_384, (n) => concat(http2Preface, http2Frame([99, 0, 0], x(n)), ping), "pingpong", goAway(6)],
-  ["HTTP/2 window", "etcd", 2 ** 31 - 65_536, (n) => concat(http2Preface, http2Frame([8, 0, 0], bigEndian(n, 4)), ping), "pingpong", goAway(3)],
-  ["HTTP/2 header frames", "etcd", 32, (n) => concat(http2Preface, http2Frame([1, 0, 1], rangeHeaders), ...Array<Part>(n - 2).fill(http2Frame([9, 0, 1])), http2Frame([9, 4, 1]), ping), "pingpong", goAway(11)],
-  ["gRPC message", "etcd", 2 * mib, (n) => grpcCall("Lease/LeaseTimeToLive", protobuf({ 15: x(n - 4) })), grpcOk, "larger than max"],
+  [
+    "WebSocket message",
+    "service",
+    4 * mib,
+    (n) => overWebSocket(0x82, concat(rpcGet, x(n - rpcGet.length))),
+    "rqid",
+    "\x03\xf1",
+  ],
+  [
+    "HTTP/2 frame",
+    "etcd",
+    16_384,
+    (n) => concat(http2Preface, http2Frame([99, 0, 0], x(n)), ping),
+    "pingpong",
+    goAway(6),
+  ],
+  [
+    "HTTP/2 window",
+    "etcd",
+    2 ** 31 - 65_536,
+    (n) => concat(http2Preface, http2Frame([8, 0, 0], bigEndian(n, 4)), ping),
+    "pingpong",
+    goAway(3),
+  ],
+  [
+    "HTTP/2 header frames",
+    "etcd",
+    32,
+    (n) =>
+      concat(
+        http2Preface,
+        http2Frame([1, 0, 1], rangeHeaders),
+        ...Array<Part>(n - 2).fill(http2Frame([9, 0, 1])),
+        http2Frame([9, 4, 1]),
+        ping,
+      ),
+    "pingpong",
+    goAway(11),
+  ],
+  [
+    "gRPC message",
+    "etcd",
+    2 * mib,
+    (n) => grpcCall("Lease/LeaseTimeToLive", protobuf({ 15: x(n - 4) })),
+    grpcOk,
+    "larger than max",
+  ],
   ["gRPC key", "etcd", 8192, (n) => grpcCall("KV/Put", protobuf({ 1: x(n) })), grpcOk, "too large"],
   ["protobuf depth", "etcd", 50, (n) => grpcCall("KV/Txn", nestedTxn(n)), grpcOk, "nested more than"],
-  ["JSON message depth", "etcd", 50, (n) => httpRequest("POST /v3/kv/txn", `${'{"success":[{"request_txn":'.repeat(n)}{}${"}]}".repeat(n)}`), ok, "nested more than"],
-  ["JSON depth", "etcd", 1000, (n) => httpRequest("POST /v3/kv/txn", `{"x":${"[".repeat(n - 1)}${"]".repeat(n - 1)}}`), ok, " 400 "],
+  [
+    "JSON message depth",
+    "etcd",
+    50,
+    (n) => httpRequest("POST /v3/kv/txn", `${'{"success":[{"request_txn":'.repeat(n)}{}${"}]}".repeat(n)}`),
+    ok,
+    "nested more than",
+  ],
+  [
+    "JSON depth",
+    "etcd",
+    1000,
+    (n) => httpRequest("POST /v3/kv/txn", `{"x":${"[".repeat(n - 1)}${"]".repeat(n - 1)}}`),
+    ok,
+    " 400 ",
+  ],
   ["JSON body", "etcd", 3 * mib, (n) => httpRequest("POST /v3/kv/txn", "{}".padEnd(n)), ok, "too large"],
-  ["JSON stream message", "etcd", mib, (n) => httpRequest("POST /v3/lease/keepalive", '{"ID":1}'.padStart(n)), ok, "too long"],
+  [
+    "JSON stream message",
+    "etcd",
+    mib,
+    (n) => httpRequest("POST /v3/lease/keepalive", '{"ID":1}'.padStart(n)),
+    ok,
+    "too long",
+  ],
 ];

@@ -5,7 +5,9 @@ export type Part = string | Uint8Array | readonly number[];
 
 /** Strings are Latin-1. */
 export function concat(...parts: readonly Part[]): Buffer {
-  return Buffer.concat(parts.map((part) => (typeof part === "string" ? Buffer.from(part, "latin1") : Buffer.from(part))));
+  return Buffer.concat(
+    parts.map((part) => (typeof part === "string" ? Buffer.from(part, "latin1") : Buffer.from(part))),
+  );
 }
 
 export function bigEndian(value: number, length: number): Buffer {
@@ -24,8 +26,14 @@ export function handshake(headers = ""): string {
 /** `first` holds the FIN bit and the opcode. */
 export function webSocketFrame(first: number, payload: Part): Buffer {
   const { length } = payload;
-  const size = length < 126 ? [0x80 | length] : length < 65_536 ? [254, ...bigEndian(length, 2)] : [255, ...bigEndian(length, 8)];
-  return concat([first], size, [1, 2, 3, 4], concat(payload).map((byte, at) => byte ^ ((at % 4) + 1)));
+  const size =
+    length < 126 ? [0x80 | length] : length < 65_536 ? [254, ...bigEndian(length, 2)] : [255, ...bigEndian(length, 8)];
+  return concat(
+    [first],
+    size,
+    [1, 2, 3, 4],
+    concat(payload).map((byte, at) => byte ^ ((at % 4) + 1)),
+  );
 }
 
 export function http2Frame([type, flags, stream]: readonly [number, number, number], payload: Part = ""): Buffer {

@@ -64,7 +64,16 @@ export class FakeSocket implements ByteStream {
   }
 
   request(stream: number, isLast = true): void {
-    this.send("headers", stream, 4 | (isLast ? 1 : 0), encodeHeaders([{ name: ":method", value: "POST" }, { name: ":scheme", value: "http" }, { name: ":path", value: "/" }]));
+    this.send(
+      "headers",
+      stream,
+      4 | (isLast ? 1 : 0),
+      encodeHeaders([
+        { name: ":method", value: "POST" },
+        { name: ":scheme", value: "http" },
+        { name: ":path", value: "/" },
+      ]),
+    );
   }
 
   /** What the server has sent since the last call: `data 1 5` for five bytes on stream 1, with `!` at its end. */

@@ -11,7 +11,7 @@ const names = Object.keys(frameTypes) as (keyof typeof frameTypes)[];
 const requests = ["/a/b", "/a/c", "/a/d"].map((path) =>
   encodeHeaders([
     { name: ":method", value: "POST" },
-{ name: ":scheme", value: "http" },
+    { name: ":scheme", value: "http" },
     { name: ":path", value: path },
     { name: "content-type", value: "application/grpc" },
   ]),

@@ -6,7 +6,7 @@ import { FakeSocket } from "./fake_socket.ts";
 
 const headers = encodeHeaders([
   { name: ":method", value: "POST" },
-{ name: ":scheme", value: "http" },
+  { name: ":scheme", value: "http" },
   { name: ":path", value: "/a/echo" },
   { name: "content-type", value: "application/grpc" },
 ]);

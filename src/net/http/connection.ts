@@ -96,8 +96,7 @@ export class HttpConnection implements StreamReceiver {
   finish(response: ServerResponse | null): void {
     if (!this.isOpen || this.isResponding) return;
     if (this.switched !== null) return this.stream.guard(() => this.switched?.leave());
-    if (response !== null)
-      this.output.send({ method: "GET", isOld: false }, response, false).catch(this.fail);
+    if (response !== null) this.output.send({ method: "GET", isOld: false }, response, false).catch(this.fail);
     this.end();
   }
 

@@ -31,7 +31,10 @@ export class ConnectionBudget {
       this.reject(oldest);
       oldest.destroy();
     }
-    this.excess.set(connection, setTimeout(() => this.reject(connection), identifyMs));
+    this.excess.set(
+      connection,
+      setTimeout(() => this.reject(connection), identifyMs),
+    );
   }
 
   /** Returns the rejection for a request on an excess connection, or null. `request` is null for HTTP/2. */

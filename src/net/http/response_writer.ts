@@ -16,7 +16,11 @@ export class ResponseWriter {
   constructor(private readonly stream: ByteStream) {}
 
   /** Resolves when the connection has room for the next response. A small response is written synchronously. */
-  async send(head: Pick<RequestHead, "method" | "isOld">, response: ServerResponse, keepsAlive: boolean): Promise<void> {
+  async send(
+    head: Pick<RequestHead, "method" | "isOld">,
+    response: ServerResponse,
+    keepsAlive: boolean,
+  ): Promise<void> {
     const { status, headers, body } = response;
     const source = body instanceof ReadableStream ? body : null;
     const isStream = "transfer-encoding" in headers;

@@ -15,7 +15,10 @@ const gatheredBytesMax = 16 * 1024;
 const opcodes = { continuation: 0, text: 1, binary: 2, close: 8, ping: 9, pong: 10 } as const;
 
 /** The response to a handshake, including `extra` headers. Null if the request is not a handshake. */
-export function handshakeResponse({ method, headers }: RequestHead, extra: ServerResponse["headers"]): ServerResponse | null {
+export function handshakeResponse(
+  { method, headers }: RequestHead,
+  extra: ServerResponse["headers"],
+): ServerResponse | null {
   const key = headers.get("sec-websocket-key") ?? "";
   const isHandshake =
     method === "GET" &&
@@ -28,7 +31,10 @@ export function handshakeResponse({ method, headers }: RequestHead, extra: Serve
     return new ServerResponse(null, { status: 426, headers: { ...common, "sec-websocket-version": "13" } });
   const { createHash } = process.getBuiltinModule("node:crypto"); // commands load this file, and take no connections
   const accept = createHash("sha1").update(`${key}258EAFA5-E914-47DA-95CA-C5AB0DC85B11`).digest("base64");
-  return new ServerResponse(null, { status: 101, headers: { ...common, connection: "Upgrade", "sec-websocket-accept": accept } });
+  return new ServerResponse(null, {
+    status: 101,
+    headers: { ...common, connection: "Upgrade", "sec-websocket-accept": accept },
+  });
 }
 
 /** What is known of the frame whose content comes in. */

@@ -152,7 +152,8 @@ export class Http2Connection implements SwitchedProtocol, StreamPort {
       const isInLine = this.hasProgressed && stream.windowBytes > 0;
       const isStalled = stream.isFinished || (stream.unreadBytes > 0 && !isInLine);
       stream.stalledSince = isStalled ? (stream.stalledSince ?? now) : null;
-      if (now - (stream.stalledSince ?? now) > stallMs) stream.reset(stream.isFinished ? errorCodes.none : errorCodes.calm);
+      if (now - (stream.stalledSince ?? now) > stallMs)
+        stream.reset(stream.isFinished ? errorCodes.none : errorCodes.calm);
     }
     this.hasProgressed = false;
   }
@@ -267,7 +268,8 @@ export class Http2Connection implements SwitchedProtocol, StreamPort {
   /** Go clients ping constantly to estimate bandwidth. Acknowledging together with a response saves a packet. */
   private pong(payload: Uint8Array): void {
     const { ping: type } = frameTypes;
-    if (this.streams.size === 0 || this.isFull) return this.control({ type, flags: frameFlags.ack, stream: 0, payload });
+    if (this.streams.size === 0 || this.isFull)
+      return this.control({ type, flags: frameFlags.ack, stream: 0, payload });
     writeFrameHeader(this.output, { type, flags: frameFlags.ack, stream: 0, length: payload.length });
     this.output.bytes(payload);
     if (this.output.length > gatheredBytesMax) return this.written();
@@ -374,7 +376,8 @@ export class Http2Connection implements SwitchedProtocol, StreamPort {
     const target = id === 0 ? this : this.streamOf(id);
     if (target === undefined) return;
     target.windowBytes += bytes;
-    const code = bytes === 0 ? errorCodes.protocol : target.windowBytes > windowBytesMax ? errorCodes.flowControl : null;
+    const code =
+      bytes === 0 ? errorCodes.protocol : target.windowBytes > windowBytesMax ? errorCodes.flowControl : null;
     if (target instanceof Http2Stream) {
       if (code !== null) return target.reset(code);
       if (target.unreadBytes > 0) this.blocked(target);

@@ -1,6 +1,15 @@
 /** The rules for a client's frames that do not depend on the state of the connection (RFC 9113 §6). */
 import { u32At } from "../../lib/byte_reader.ts";
-import { errorCodes, type Frame, frameBytesMax, frameFlags, frameTypes, Http2Error, settingIds, windowBytesMax } from "./frames.ts";
+import {
+  errorCodes,
+  type Frame,
+  frameBytesMax,
+  frameFlags,
+  frameTypes,
+  Http2Error,
+  settingIds,
+  windowBytesMax,
+} from "./frames.ts";
 
 /** Throws {@link Http2Error} if the frame has a stream id or a length that its type does not allow. */
 export function checkFrame({ type, flags, stream, payload: { length } }: Frame): void {
@@ -41,7 +50,10 @@ export function readSettings(payload: Uint8Array): ReadonlyMap<number, number> {
     const value = u32At(payload, at + 2);
     if (id === settingIds.windowBytes && value > windowBytesMax)
       throw new Http2Error(errorCodes.flowControl, "the initial window is too large");
-    if ((id === settingIds.enablePush && value > 1) || (id === settingIds.frameBytes && (value < frameBytesMax || value >= 2 ** 24)))
+    if (
+      (id === settingIds.enablePush && value > 1) ||
+      (id === settingIds.frameBytes && (value < frameBytesMax || value >= 2 ** 24))
+    )
       throw new Http2Error(errorCodes.protocol, "a setting is out of range");
     settings.set(id, value);
   }

@@ -106,7 +106,12 @@ export class GrpcHandler implements Http2Handler {
     const method = known ?? this.find(stream, headers);
     if (method === null) return ignored;
     if (method.kind === "unary")
-      return new UnaryCall(stream, headers, { method, messageBytesMax, budget: this.budget, isPaced: this.paced.has(method) });
+      return new UnaryCall(stream, headers, {
+        method,
+        messageBytesMax,
+        budget: this.budget,
+        isPaced: this.paced.has(method),
+      });
     const call = new Call(stream, headers);
     return new CallReceiver(call, method.open(call), new MessageReader(messageBytesMax, this.budget));
   }

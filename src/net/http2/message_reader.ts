@@ -32,7 +32,7 @@ export class MessageReader {
   push(part: Uint8Array): GrpcStatus | null {
     const { partial } = this;
     this.hold(part.length);
-    for (let rest = part; rest.length > 0; ) {
+    for (let rest = part; rest.length > 0;) {
       const start = partial.length === 0 ? rest : partial.bytes;
       const wanted = start.length < prefixBytes ? prefixBytes : prefixBytes + u32At(start, 1);
       const piece = rest.subarray(0, wanted - partial.length);
@@ -41,7 +41,10 @@ export class MessageReader {
       if (partial.length < prefixBytes) break;
       const length = u32At(partial.bytes, 1);
       if (partial.bytes[0] !== 0)
-        return { code: grpcCodes.unimplemented, message: "the message is compressed, which this server does not support" };
+        return {
+          code: grpcCodes.unimplemented,
+          message: "the message is compressed, which this server does not support",
+        };
       if (length > this.messageBytesMax) {
         const message = `grpc: received message larger than max (${length} vs. ${this.messageBytesMax})`;
         return { code: grpcCodes.resourceExhausted, message };

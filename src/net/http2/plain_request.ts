@@ -79,7 +79,8 @@ export class PlainRequest implements RequestReceiver {
     const isBodiless = status === 204 || status === 304;
     const hasLength = !isBodiless && !("transfer-encoding" in headers);
     stream.begin(headerBlock(status, hasLength ? { ...headers, "content-length": String(content.length) } : headers));
-    if (this.isCancelled || isBodiless || this.field(":method") === "HEAD") await source?.cancel().catch(reportBodyError);
+    if (this.isCancelled || isBodiless || this.field(":method") === "HEAD")
+      await source?.cancel().catch(reportBodyError);
     else if (source === null) stream.write(content);
     else await this.sendStream(source);
     stream.finish(null);

@@ -2,7 +2,13 @@
 import type { HeaderField } from "./static_table.ts";
 
 /** HTTP/1.1 headers that must not appear in HTTP/2 (§8.2.2). */
-export const connectionHeaders = new Set(["connection", "keep-alive", "proxy-connection", "transfer-encoding", "upgrade"]);
+export const connectionHeaders = new Set([
+  "connection",
+  "keep-alive",
+  "proxy-connection",
+  "transfer-encoding",
+  "upgrade",
+]);
 
 const pseudoHeaders = [":method", ":scheme", ":path", ":authority"];
 const validName = /^[\x21-\x39\x3b-\x40\x5b-\x7e]+$/;

@@ -198,7 +198,8 @@ export class Http2Stream implements AnswerStream {
   }
 
   private hold(bytes: number): boolean {
-    const hasRoom = this.port.heldBytes < heldBytesMax || this.unreadBytes + (this.pausedBytes ?? 0) + bytes <= frameBytesMax;
+    const hasRoom =
+      this.port.heldBytes < heldBytesMax || this.unreadBytes + (this.pausedBytes ?? 0) + bytes <= frameBytesMax;
     if (hasRoom) this.port.heldBytes += bytes;
     else this.reset(errorCodes.calm);
     return hasRoom;

@@ -65,7 +65,7 @@ function oneLine(name: string): string {
 export function alternativeNamesOf(text: string): readonly string[] {
   return [...text.matchAll(/([A-Za-z ]{1,32}):("(?:[^"\\]|\\.)*"|[^,]*)(?:, |$)/g)].map(([, kind = "", value = ""]) => {
     const quoted = value.startsWith('"') ? readJsonText(value) : null;
-const name = quoted?.ok === true ? String(quoted.value) : value;
+    const name = quoted?.ok === true ? String(quoted.value) : value;
     return kind === "IP Address" ? `IP:${shortAddress(name)}` : `${kind}:${name}`;
   });
 }
@@ -100,7 +100,7 @@ interface DerValue {
 
 function childrenOf(parent: Pick<DerValue, "content"> | undefined): readonly DerValue[] {
   const children: DerValue[] = [];
-  for (let rest = parent?.content ?? Buffer.alloc(0); rest.length >= 2; ) {
+  for (let rest = parent?.content ?? Buffer.alloc(0); rest.length >= 2;) {
     const first = rest.readUInt8(1);
     const start = first < 0x80 ? 2 : 2 + (first & 0x7f);
     const length = first < 0x80 ? first : rest.subarray(2, start).reduce((sum, byte) => sum * 256 + byte, 0);

@@ -37,13 +37,15 @@ export class TlsServerSide {
 
   /** `done` is called once, after the client's first bytes or its handshake; never where the connection ends before. */
   unwrap(raw: Socket, done: Unwrapped): void {
-    raw.once("data", (first: Uint8Array) => guarded(raw, () => {
-      raw.pause();
-      raw.unshift(first);
-      if (first[0] === handshakeRecord) this.shakeHands(raw, done);
-      else if (this.options.acceptsPlain) done(raw, new PlainClient(() => raw.remoteAddress ?? ""));
-      else raw.destroy();
-    }));
+    raw.once("data", (first: Uint8Array) =>
+      guarded(raw, () => {
+        raw.pause();
+        raw.unshift(first);
+        if (first[0] === handshakeRecord) this.shakeHands(raw, done);
+        else if (this.options.acceptsPlain) done(raw, new PlainClient(() => raw.remoteAddress ?? ""));
+        else raw.destroy();
+      }),
+    );
   }
 
   private shakeHands(raw: Socket, done: Unwrapped): void {

@@ -44,7 +44,11 @@ export class JsonStream implements Sink<Message> {
   }
 
   /** Opens the call and passes it the requests, pausing while the client has a backlog of responses. */
-  async run(call: Parameters<StreamRpc["open"]>[0], first: Message | null, rest: AsyncGenerator<Message, void>): Promise<void> {
+  async run(
+    call: Parameters<StreamRpc["open"]>[0],
+    first: Message | null,
+    rest: AsyncGenerator<Message, void>,
+  ): Promise<void> {
     try {
       const receiver = (this.receiver = this.rpc.open(call, this));
       for (let message = first; message !== null; message = (await rest.next()).value ?? null) {
@@ -72,7 +76,9 @@ export class JsonStream implements Sink<Message> {
     const code = status === undefined ? 200 : httpStatusOf(status.code);
     this.first.resolve(code);
     if (status !== undefined)
-      this.write({ error: { grpc_code: status.code, http_code: code, message: status.message, http_status: reasons[code] } });
+      this.write({
+        error: { grpc_code: status.code, http_code: code, message: status.message, http_status: reasons[code] },
+      });
     this.controller?.close();
     this.controller = null;
     this.wake?.();
@@ -92,7 +98,10 @@ export class JsonStream implements Sink<Message> {
 }
 
 /** Splits a body into top-level JSON objects, scanning each byte once. Incomplete objects are charged to `budget`. */
-export async function* splitObjects(body: AsyncIterable<Uint8Array> | null, budget: { bytesLeft: number }): AsyncGenerator<Uint8Array> {
+export async function* splitObjects(
+  body: AsyncIterable<Uint8Array> | null,
+  budget: { bytesLeft: number },
+): AsyncGenerator<Uint8Array> {
   const input = new InputBuffer();
   let [at, depth, isInString] = [0, 0, false];
   try {

@@ -1,9 +1,9 @@
-/** The port on which a node speaks the API of etcd: gRPC on HTTP/2, and JSON on HTTP/1.1. */
+/** The etcd port: gRPC over HTTP/2, and the JSON gateway and plain paths over HTTP/1.1 or HTTP/2. */
 import { ProaError } from "../../lib/errors.ts";
 import type { Logger } from "../../lib/logger.ts";
 import { ServerResponse } from "../../net/http/response.ts";
-import type { HttpServer, ServerRequest } from "../../net/http/types.ts";
-import { grpcCodes, GrpcHandler, Http2Server } from "../../net/http2/mod.ts";
+import type { ServerRequest } from "../../net/http/types.ts";
+import { grpcCodes, serveHttp2 } from "../../net/http2/mod.ts";
 import type { Runtime } from "../../runtime/runtime.ts";
 import { Admission } from "../../service/access/origin_check.ts";
 import { checkClient, type ServiceTls } from "../../service/access/tls.ts";
@@ -37,6 +37,9 @@ const http2Limits = {
   unsentBytesMax: 256 * 1024,
   controlBytesMax: 8 * 1024 * 1024,
 };
+
+/** Requests that can have large responses. A connection delays them while its client is not reading. */
+const pacedPaths = /^\/(?:etcdserverpb\.KV\/(?:Range|Txn)|v3\w*\/kv\/(?:range|txn)|metrics)/;
 
 export interface EtcdServerOptions {
   /** What the service port serves with. */
@@ -76,21 +79,19 @@ export async function startEtcdServer(options: EtcdServerOptions): Promise<EtcdS
     ...{ node, clock, logger, spareDescriptors },
     clientsElsewhere: () => options.clientsElsewhere?.() ?? 0,
   });
-  const connections = (): number => http2.count + server.connections;
-  const http2: Http2Server = new Http2Server({
-    handler: new GrpcHandler({
-      methods: new Map(rpcs.map((rpc) => [rpc.path, grpcMethodOf(rpc, contextOf)])),
-      messageBytesMax,
-      receivingBytesMax: service.limits.receivingBytesMax,
-      // Clients put addresses of many forms where a host belongs, and none of them is a browser: those say where they come from.
-      admit: (call) =>
-        refusalOf(() => {
-          admission.checkOrigin(call.metadata("origin"));
-          if (tls !== null) checkClient(call.client, "/", tls);
-        }),
-    }),
+  const http2 = serveHttp2({
+    methods: new Map(rpcs.map((rpc) => [rpc.path, grpcMethodOf(rpc, contextOf)])),
+    messageBytesMax,
+    receivingBytesMax: service.limits.receivingBytesMax,
+    // Clients put addresses of many forms where a host belongs, and none of them is a browser: those say where they come from.
+    admit: (call) =>
+      refusalOf(() => {
+        admission.checkOrigin(call.metadata("origin"));
+        if (tls !== null) checkClient(call.client, "/", tls);
+      }),
     limits: http2Limits,
-    hasRoom: () => connections() < limit.connectionsMax(),
+    isPaced: (path) => pacedPaths.test(path),
+    fetch,
   });
   const gateway = new JsonGateway(
     rpcs,
@@ -105,19 +106,21 @@ export async function startEtcdServer(options: EtcdServerOptions): Promise<EtcdS
     clock,
   );
   const plain = new PlainPaths(service, contextOf);
-  const server: HttpServer = runtime.serve({
+  async function fetch(request: ServerRequest): Promise<ServerResponse> {
+    const refusal = errorOf(() => {
+      admission.check(request.headers);
+      if (tls !== null) checkClient(request.client, "/", tls);
+    });
+    const { status, headers, body } = refusal === null ? await answer(request, gateway, plain) : forbidden(refusal);
+    return new ServerResponse(body, { status, headers: { ...headers, ...admission.headersFor(request.headers) } });
+  }
+  const server = runtime.serve({
     hostname,
     port,
-    listen: http2.beside(tls?.listen ?? runtime.listen),
-    fetch: async (request) => {
-      const refusal = errorOf(() => {
-        admission.check(request.headers);
-        if (tls !== null) checkClient(request.client, "/", tls);
-      });
-      const { status, headers, body } = refusal === null ? await answer(request, gateway, plain) : forbidden(refusal);
-      return new ServerResponse(body, { status, headers: { ...headers, ...admission.headersFor(request.headers) } });
-    },
-    connectionLimit: { ...limit, connectionsMax: () => limit.connectionsMax() - http2.count },
+    listen: tls?.listen ?? runtime.listen,
+    fetch,
+    http2,
+    connectionLimit: limit,
     webSocket: {
       messageBytesMax: 0,
       open: (socket) => ({ message: () => socket.close(1003, ""), close: () => undefined }),
@@ -126,9 +129,9 @@ export async function startEtcdServer(options: EtcdServerOptions): Promise<EtcdS
   await server.bound;
   return {
     port: server.port,
-    connections,
+    connections: () => server.connections,
     async stop() {
-      await Promise.all([http2.stop(), server.stop()]);
+      await server.stop();
     },
   };
 }

@@ -40,7 +40,7 @@ function fromJson(type: MessageType<Fields>, json: unknown, depth: number): Reco
   for (const field of type.list) {
     const value = values[field.name] ?? values[camelCase(field.name)] ?? null;
     if (value === null) found[field.name] = emptyValue(field);
-    else    if (!field.isRepeated) found[field.name] = valueOfJson(field, value, depth);
+    else if (!field.isRepeated) found[field.name] = valueOfJson(field, value, depth);
     else if (Array.isArray(value)) found[field.name] = value.map((item) => valueOfJson(field, item, depth));
     else throw wrong(field, value);
   }
