@@ -14,6 +14,7 @@ import { defaultServiceLimits } from "../service/limits.ts";
 import { snapshotsDirectory } from "../storage/mod.ts";
 import { etcdAddressOf } from "./addresses.ts";
 import type { Breakable } from "./fault_injection.ts";
+import { withFailureBoundary } from "./node_boundary.ts";
 import type { SecureNode } from "./secure_node.ts";
 import { createService } from "./service_port.ts";
 import type { NodeSettings, Surroundings } from "./settings.ts";
@@ -42,10 +43,8 @@ export async function openClientPorts(
   const audit = auditOf(settings, logger);
   if (audit !== null) running.defer(() => audit.close());
   const { host: hostname, port } = serviceHere;
-  const spare = spareDescriptors();
-  let etcd: { connections(): number; stop(): Promise<void> } | null = null;
   const service = await createService({
-    node,
+    node: withFailureBoundary(node),
     runtime,
     clock: systemClock,
     logger,
@@ -53,8 +52,7 @@ export async function openClientPorts(
     hostname,
     port,
     allowedHosts: settings.allowedHosts ?? [],
-    spareDescriptors: spare,
-    clientsElsewhere: () => etcd?.connections() ?? 0,
+    spareDescriptors: spareDescriptors(),
     breakable,
     audit,
     demo: breakable?.demo ?? null,
@@ -75,12 +73,11 @@ export async function openClientPorts(
   if (settings.etcdPort !== undefined && settings.etcdPort !== null) {
     const { startEtcdServer } = await import("../protocols/etcd/mod.ts"); // only nodes that are asked for it load it
     const server = await startEtcdServer({
-      ...{ service: service.context, runtime, logger, hostname, port: settings.etcdPort },
+      ...{ service: service.context, runtime, hostname, port: settings.etcdPort },
       address: etcdAddressOf(self, settings) ?? "",
       ...(settings.etcdSpace !== undefined && { space: settings.etcdSpace }),
       allowedHosts: settings.allowedHosts ?? [],
-      spareDescriptors: spare,
-      clientsElsewhere: () => service.connections(),
+      connectionLimit: service.connectionLimit,
       tls:
         secure === null
           ? null
@@ -89,7 +86,6 @@ export async function openClientPorts(
               listen: secure.tls.listener({ answersPlain: true, protocols: ["h2", "http/1.1"] }),
             },
     });
-    etcd = server;
     running.defer(() => server.stop());
     const scheme = secure === null ? "http" : "https";
     logger.log("info", `node ${String(id)} serves etcd's API at ${scheme}://${etcdAddressOf(self, settings) ?? ""}`);

@@ -4,7 +4,7 @@ import { plainHttp } from "../client/security.ts";
 import { ProaError } from "../lib/errors.ts";
 import type { Logger } from "../lib/logger.ts";
 import { ServerResponse } from "../net/http/response.ts";
-import type { ServerRequest, Upgrade } from "../net/http/types.ts";
+import type { ConnectionLimit, ServerRequest, Upgrade } from "../net/http/types.ts";
 import type { Clock, NodeService } from "../node/mod.ts";
 import { type DemoOrders, demoRoute } from "../protocols/rest/cluster/demo_routes.ts";
 import { type FaultOrders, faultRoute } from "../protocols/rest/cluster/fault_routes.ts";
@@ -26,7 +26,7 @@ import { EventStreams } from "../service/cluster/event_streams.ts";
 import { agreeOnLevel } from "../service/cluster/level.ts";
 import { NodeSurveys } from "../service/cluster/node_survey.ts";
 import { SnapshotStreams } from "../service/cluster/snapshot_streams.ts";
-import { newConnectionLimit } from "../service/connection_limit.ts";
+import { newConnectionLimit } from "./connection_limit.ts";
 import type { ServiceContext } from "../service/context.ts";
 import { groupZero } from "../service/group.ts";
 import type { ServiceLimits } from "../service/limits.ts";
@@ -54,8 +54,6 @@ export interface ServiceOptions {
   readonly allowedHosts?: readonly string[];
   /** How many more files and connections this process can open; without it clients are not counted. */
   readonly spareDescriptors?: number;
-  /** How many clients other ports of this node have. */
-  readonly clientsElsewhere?: () => number;
   /** For a node whose links can be broken: what takes the orders, and what its requests to other nodes go through. */
   readonly breakable?: { readonly orders: FaultOrders; readonly links: PeerLinks } | null;
   /** What browsers get at `/`; null where that is nothing. */
@@ -74,8 +72,8 @@ export interface ServiceOptions {
 
 export interface Service {
   readonly port: number;
-  /** How many clients are connected. */
-  connections(): number;
+  /** The connection budget, which the other client ports of this node share. */
+  readonly connectionLimit: ConnectionLimit;
   readonly counters: Readonly<RpcCounters>;
   /** Takes no new requests of the store from now on. Resolves once those that are under way are answered. */
   drain(): Promise<void>;
@@ -158,18 +156,14 @@ export async function createService(options: ServiceOptions): Promise<Service> {
     servers: () => node.servers,
   });
   const counters = newRpcCounters();
+  const { spareDescriptors = Infinity } = options;
+  const connectionLimit = newConnectionLimit({ node, clock, logger, access, spareDescriptors });
   const server = options.runtime.serve({
     hostname: options.hostname,
     port: options.port,
     listen: tls?.listen,
     fetch: (request, upgrade) => serve({ context, routes: served, admission, tls, page }, request, upgrade),
-    connectionLimit: newConnectionLimit({
-      node,
-      clock,
-      logger,
-      spareDescriptors: options.spareDescriptors ?? Infinity,
-      clientsElsewhere: options.clientsElsewhere,
-    }),
+    connectionLimit,
     webSocket: new RpcService({
       context,
       logger,
@@ -181,7 +175,7 @@ export async function createService(options: ServiceOptions): Promise<Service> {
   const stopTelling = audit === null ? () => undefined : auditLeaders(audit, node);
   return {
     port: server.port,
-    connections: () => server.connections,
+    connectionLimit,
     counters,
     headersForPeers: () => access.headersFor(),
     drain: () => router.drain(),

@@ -1,13 +1,11 @@
 /** The etcd port: gRPC over HTTP/2, and the JSON gateway and plain paths over HTTP/1.1 or HTTP/2. */
 import { ProaError } from "../../lib/errors.ts";
-import type { Logger } from "../../lib/logger.ts";
 import { ServerResponse } from "../../net/http/response.ts";
-import type { ServerRequest } from "../../net/http/types.ts";
+import type { ConnectionLimit, ServerRequest } from "../../net/http/types.ts";
 import { grpcCodes, serveHttp2 } from "../../net/http2/mod.ts";
 import type { Runtime } from "../../runtime/runtime.ts";
 import { Admission } from "../../service/access/origin_check.ts";
 import { checkClient, type ServiceTls } from "../../service/access/tls.ts";
-import { newConnectionLimit } from "../../service/connection_limit.ts";
 import type { ServiceContext } from "../../service/context.ts";
 import { authService } from "./auth_service.ts";
 import { Clients } from "./clients.ts";
@@ -49,36 +47,27 @@ export interface EtcdServerOptions {
   readonly space?: string;
   /** Null where the node does not speak TLS. */
   readonly tls?: ServiceTls | null;
-  readonly logger: Logger;
   readonly hostname: string;
   readonly port: number;
   /** Where clients reach this port, as `host:port`. */
   readonly address: string;
   readonly allowedHosts: readonly string[];
-  /** How many more clients this process had room for before it served any. */
-  readonly spareDescriptors: number;
-  /** How many clients other ports of this node have. */
-  readonly clientsElsewhere?: () => number;
+  /** The connection budget that this port shares with the service port. Default: no limit. */
+  readonly connectionLimit?: ConnectionLimit;
 }
 
 export interface EtcdServer {
   readonly port: number;
-  /** How many clients are connected. */
-  readonly connections: () => number;
   stop(): Promise<void>;
 }
 
 /** Listens. Throws a {@link ProaError} with PORT_BUSY when the port is taken. */
 export async function startEtcdServer(options: EtcdServerOptions): Promise<EtcdServer> {
-  const { service, runtime, tls = null, logger, hostname, port, spareDescriptors } = options;
+  const { service, runtime, tls = null, hostname, port, connectionLimit } = options;
   const { node, clock } = service;
   const { contextOf } = new Clients(service, options.space);
   const rpcs = rpcsOf(options);
   const admission = new Admission({ hostname, allowedHosts: options.allowedHosts, servers: () => node.servers });
-  const limit = newConnectionLimit({
-    ...{ node, clock, logger, spareDescriptors },
-    clientsElsewhere: () => options.clientsElsewhere?.() ?? 0,
-  });
   const http2 = serveHttp2({
     methods: new Map(rpcs.map((rpc) => [rpc.path, grpcMethodOf(rpc, contextOf)])),
     messageBytesMax,
@@ -120,7 +109,7 @@ export async function startEtcdServer(options: EtcdServerOptions): Promise<EtcdS
     listen: tls?.listen ?? runtime.listen,
     fetch,
     http2,
-    connectionLimit: limit,
+    ...(connectionLimit && { connectionLimit }),
     webSocket: {
       messageBytesMax: 0,
       open: (socket) => ({ message: () => socket.close(1003, ""), close: () => undefined }),
@@ -129,7 +118,6 @@ export async function startEtcdServer(options: EtcdServerOptions): Promise<EtcdS
   await server.bound;
   return {
     port: server.port,
-    connections: () => server.connections,
     async stop() {
       await server.stop();
     },

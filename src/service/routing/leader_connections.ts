@@ -10,6 +10,9 @@ import type { PeerLinks } from "./peer_links.ts";
 /** How long a connection may take to open: well below what clients wait, so that the next leader can still be asked. Milliseconds. */
 const connectTimeoutMs = 1000;
 
+/** Lets a forwarding connection use the descriptors reserved for peers. It grants no permission. */
+export const peerHeader = "x-proa-peer";
+
 export interface LeaderConnectionsOptions {
   readonly node: NodeService;
   readonly clock: Clock;

@@ -1,9 +1,12 @@
 /** Bounds the clients of a node by its file descriptors: closes idle connections, refuses new ones, and logs both. */
-import type { ConnectionLimit } from "../net/http/types.ts";
+import type { ConnectionLimit, ServerRequest } from "../net/http/types.ts";
 import { ProaError } from "../lib/errors.ts";
 import type { Logger } from "../lib/logger.ts";
 import type { Clock, NodeService } from "../node/mod.ts";
-import { groupZero } from "./group.ts";
+import type { Access } from "../service/access/access.ts";
+import { peerHeader } from "../service/routing/leader_connections.ts";
+import { forwardTargetOf } from "../service/routing/peer_http.ts";
+import { groupZero } from "../service/group.ts";
 import { errorResponse } from "../protocols/rest/request/responses.ts";
 
 /** How often a full node logs that it is full, since clients can connect faster than a log should grow. Milliseconds. */
@@ -12,13 +15,16 @@ const quietMs = 60_000;
 /** Enough time for the first request of a new connection. Milliseconds. */
 const idleMsMin = 1000;
 
-/** What a node opens besides its peers' connections: its log, snapshots that are written and read, name lookups, and refusals. */
+/** The log, snapshots that are written and read, name lookups, and connections that are being rejected. */
 const descriptorsForFiles = 12;
-/** Connections of unknown senders that the replicate port accepts before it closes the first of them. */
+/** Unidentified connections that the replicate port accepts before it closes the oldest. */
 const descriptorsForUnknown = 16;
-/** Connections to and from each peer, with those that are dead and not noticed yet, and the requests that are handed to it. */
+/** Replication connections to and from a peer, including undetected dead ones, and requests forwarded to it. */
 const descriptorsForPeer = 7;
-/** With fewer clients nothing could ask the node what is wrong. */
+/** The reserve for requests that peers forward to this node: this many for each peer, or this share if it is more. */
+const reserveForPeer = 4;
+const reserveShare = 0.02;
+/** With fewer clients an operator could not diagnose the node. */
 const connectionsMin = 4;
 
 export interface ConnectionLimitOptions {
@@ -27,17 +33,18 @@ export interface ConnectionLimitOptions {
   readonly logger: Logger;
   /** How many more files and connections the process could open when the service port began to listen. */
   readonly spareDescriptors: number;
-  /** How many clients are connected to other ports of this node, which take of the same. */
-  readonly clientsElsewhere?: (() => number) | undefined;
+  readonly access: Access;
 }
 
 export function newConnectionLimit(options: ConnectionLimitOptions): ConnectionLimit {
-  const { node, clock, logger, spareDescriptors, clientsElsewhere = () => 0 } = options;
+  const { node, clock, logger, spareDescriptors, access } = options;
   const counts = { closed: 0, refused: 0 };
   let loggedAt = -Infinity;
+  const share = Number.isFinite(spareDescriptors) ? Math.floor(spareDescriptors * reserveShare) : 0;
+  const reserveSize = (): number => Math.max(share, reserveForPeer * (node.servers.length - 1));
   const connectionsMax = (): number => {
     const kept = descriptorsForFiles + descriptorsForUnknown + descriptorsForPeer * (node.servers.length - 1);
-    return Math.max(connectionsMin, spareDescriptors - kept - clientsElsewhere());
+    return Math.max(connectionsMin, spareDescriptors - kept - reserveSize());
   };
   const log = (): void => {
     if (clock.now() < loggedAt + quietMs) return;
@@ -49,6 +56,7 @@ export function newConnectionLimit(options: ConnectionLimitOptions): ConnectionL
   return {
     connectionsMax,
     idleMsMin,
+    reserve: { size: reserveSize, isPeer: (request) => isPeer(request, access) },
     refuse() {
       counts.refused++;
       log();
@@ -68,4 +76,13 @@ export function newConnectionLimit(options: ConnectionLimitOptions): ConnectionL
       log();
     },
   };
+}
+
+/** With authentication enabled, a peer must show a token that only nodes issue. Without it, the header is trusted. */
+function isPeer({ headers, client }: ServerRequest, access: Access): boolean {
+  if (!headers.has(peerHeader) && forwardTargetOf(headers) === undefined) return false;
+  if (!access.rules.enabled) return true;
+  const token = (headers.get(peerHeader) ?? headers.get("authorization") ?? "").replace(/^Bearer /, "");
+  const { identity } = access.callerOfProof(token, client.address);
+  return identity.kind === "node" || (identity.kind === "user" && identity.isForwarded === true);
 }

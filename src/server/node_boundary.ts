@@ -1,0 +1,61 @@
+/** The failure boundary between request code and the node, which call each other on the same stack. */
+import { reportInternalError, throwUncaught } from "../net/http/failure_boundary.ts";
+import type { NodeService } from "../node/mod.ts";
+
+type Method = (...args: unknown[]) => unknown;
+
+/** An exception in one of these may leave consensus state half changed. */
+const mutators = new Set<PropertyKey>([
+  "write",
+  "transferLeader",
+  "changeMembership",
+  "changeClusterMembers",
+] satisfies (keyof NodeService)[]);
+/** The last argument of these and of the mutators is request code that the node's event loop calls. */
+const observers = new Set<PropertyKey>(["read", "onChange", "onRevision", "onPage"] satisfies (keyof NodeService)[]);
+
+/**
+ * The node as request code sees it. An exception in a mutator stops the process even though a request called it.
+ * An exception in a callback is an internal error even though the node called it.
+ */
+export function withFailureBoundary(node: NodeService): NodeService {
+  const methods = new Map<PropertyKey, Method>();
+  return new Proxy(node, {
+    get(_, name): unknown {
+      const member: unknown = Reflect.get(node, name);
+      if (typeof member !== "function") return member;
+      let method = methods.get(name);
+      if (method === undefined) {
+        method = (member as Method).bind(node);
+        if (mutators.has(name)) method = containingCallback(fatal(method));
+        else if (observers.has(name)) method = containingCallback(method);
+        methods.set(name, method);
+      }
+      return method;
+    },
+  });
+}
+
+function fatal(method: Method): Method {
+  return (...args) => {
+    try {
+      return method(...args);
+    } catch (error) {
+      throwUncaught(error);
+      throw error;
+    }
+  };
+}
+
+function containingCallback(method: Method): Method {
+  return (...args) => {
+    const callback = args.pop() as Method;
+    return method(...args, (...results: unknown[]) => {
+      try {
+        callback(...results);
+      } catch (error) {
+        reportInternalError("request", error);
+      }
+    });
+  };
+}
