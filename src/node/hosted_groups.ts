@@ -45,7 +45,7 @@ export interface HostedGroupsPorts extends Omit<NodePorts, "timeOfDay"> {
   /** Called after each change of leader, readiness or configuration, and when a group is founded, joined or dropped. */
   readonly onChange: (group: GroupId) => void;
   readonly wake: (hosted: HostedGroup) => void;
-  readonly onOpened: (hosted: HostedGroup) => void;
+  readonly onOpened: (hosted: HostedGroup<StoreMachine>) => void;
   readonly onDropped: (hosted: HostedGroup) => void;
 }
 

@@ -30,3 +30,4 @@ export type { GroupView, NodeService, OpenImage } from "./service.ts";
 export type { NodeStatus } from "./status.ts";
 export type { Blocker, GuardedChange, GuardedOutcome } from "./removals.ts";
 export type { SpaceVoters } from "./space_reconciler.ts";
+export { type NodeHealth, unmonitored } from "./health.ts";

@@ -6,7 +6,7 @@ import type { Rules } from "../auth/rules.ts";
 import type { EventLog } from "../events/mod.ts";
 import { type Happened } from "../events/mod.ts";
 import { Durations } from "../lib/duration_histogram.ts";
-import type { Records, Spaces } from "../kv/mod.ts";
+import type { Records, Spaces, StateMachine } from "../kv/mod.ts";
 import type { GroupId, Membership, NodeId, RaftState, Server } from "../raft/mod.ts";
 import type { Transport } from "../transport/mod.ts";
 import {
@@ -34,10 +34,12 @@ import { SpaceReconciler, type SpaceVoters } from "./space_reconciler.ts";
 import { SpaceKeeper } from "./space_keeper.ts";
 import { type NodeStatus, nodeStatus } from "./status.ts";
 import type { StoreMachine } from "./store_machine.ts";
+import { type NodeHealth, unmonitored } from "./health.ts";
 
 export class Node implements NodeService {
   readonly id: NodeId;
   readonly boot: number;
+  health: NodeHealth = unmonitored;
   private readonly options: NodeConfig;
   private readonly transport: Transport;
   private readonly clock: Clock;
@@ -89,6 +91,7 @@ export class Node implements NodeService {
       onChange: (group) => this.notify(group),
       wake: (hosted) => this.turns.wake(hosted),
       onOpened: (hosted) => {
+        this.monitor(hosted.id, hosted.group);
         this.turns.add(hosted);
         this.hasSpaces = true;
       },
@@ -129,6 +132,7 @@ export class Node implements NodeService {
       else this.turns.receive(message);
     };
     transport.onPeerDown = (peer) => this.turns.onPeerDown(peer, this.groups.all);
+    this.monitor(groupZero, this.groups.zero.group);
     this.turns.add(this.groups.zero);
   }
 
@@ -153,7 +157,7 @@ export class Node implements NodeService {
       revision: store.revision,
       appliedIndex: store.appliedIndex,
       isApplying: store.isApplying,
-      ready,
+      ready: ready && this.health.outOfService === null,
       removed: isRemoved,
       level: store.level,
       bytes: store.memory.data,
@@ -193,6 +197,32 @@ export class Node implements NodeService {
     return [...this.groups.all].filter(({ group }) => group.raft.view.role.kind === "leader").map(({ id }) => id);
   }
 
+  get hostedGroups(): readonly GroupId[] {
+    return [...this.groups.all].map(({ id }) => id);
+  }
+
+  /** The groups that are writing a snapshot. */
+  get snapshottingGroups(): readonly GroupId[] {
+    return this.hostedGroups.filter((group) => this.groupOf(group).snapshotter.isTaking);
+  }
+
+  /** The store of a group, for reading only. */
+  storeOf(group: GroupId): StateMachine {
+    return this.groupOf(group).machine.store;
+  }
+
+  /** Whether the node heartbeats of a peer arrive. Only clusters with spaces send them. */
+  hears(peer: NodeId): boolean {
+    return this.pulses.isThere(peer);
+  }
+
+  /** Starts to replace the applied log of a group by a snapshot. Returns false if there is nothing to replace. */
+  compactLog(group: GroupId): boolean {
+    const isStarted = this.groupOf(group).snapshotter.compactLog();
+    if (isStarted) this.turns.wake(this.groups.of(group));
+    return isStarted;
+  }
+
   eventsOf(group: GroupId): EventLog {
     return this.groups.of(group).events;
   }
@@ -202,7 +232,7 @@ export class Node implements NodeService {
   }
 
   status(group: GroupId): NodeStatus {
-    return nodeStatus({
+    const status = nodeStatus({
       options: this.options,
       group,
       boot: this.boot,
@@ -214,6 +244,7 @@ export class Node implements NodeService {
       counters: this.transport.counters,
       counted: this.groupOf(group).metrics,
     });
+    return group === groupZero ? { ...status, health: this.health.status() } : status;
   }
 
   metrics(group: GroupId): NodeMetrics {
@@ -246,6 +277,7 @@ export class Node implements NodeService {
     request: { readonly queries: Uint8Array; readonly count: number; readonly consistency: Consistency },
     done: ReadRequest["done"],
   ): void {
+    if (this.health.outOfService !== null) return done({ kind: "notApplied", reason: "stopping", leader: null });
     this.groupOf(group).read({ queries: request.queries, count: request.count, done }, request.consistency);
     this.turns.wake(this.groups.of(group));
   }
@@ -274,7 +306,7 @@ export class Node implements NodeService {
   }
 
   openImage(group: GroupId): OpenImage | null {
-    const meta = this.groupOf(group).snapshotMeta();
+    const meta = this.health.outOfService === null ? this.groupOf(group).snapshotMeta() : null;
     const { store } = this.groupOf(group).machine;
     return meta === null ? null : { meta, revision: store.revision, keys: store.keyCount, image: store.image() };
   }
@@ -313,13 +345,15 @@ export class Node implements NodeService {
     this.notify(groupZero);
   }
 
-  /** What it led and rests has no leader any more. */
+  /** Quiescent groups that the peer led elect a new leader. Those that this node leads check their quorum. */
   private onPeerLost(peer: NodeId): void {
     this.keeper.onPeers();
     for (const hosted of this.groups.all) {
       const { raft } = hosted.group;
-      if (!raft.view.rests || raft.view.leader !== peer) continue;
-      raft.missLeader(this.clock.now());
+      const { rests, leader, role } = raft.view;
+      if (rests && leader === peer) raft.missLeader(this.clock.now());
+      else if (rests && role.kind === "leader" && role.progress.has(peer)) raft.wake(this.clock.now());
+      else continue;
       this.turns.wake(hosted);
     }
   }
@@ -334,6 +368,11 @@ export class Node implements NodeService {
       raft.wake(this.clock.now());
       this.turns.wake(hosted);
     }
+  }
+
+  private monitor(id: GroupId, { machine, snapshotter }: Group<StoreMachine>): void {
+    machine.onApplied = (entry) => this.health.onApplied(id, entry);
+    snapshotter.hasRoom = () => this.health.hasRoomForSnapshot(id);
   }
 
   private groupOf(group: GroupId): Group<StoreMachine> {

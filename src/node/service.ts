@@ -17,9 +17,11 @@ import type { NodeMetrics } from "./metrics.ts";
 import type { GuardedChange, GuardedOutcome } from "./removals.ts";
 import type { SpaceVoters } from "./space_reconciler.ts";
 import type { NodeStatus } from "./status.ts";
+import type { NodeHealth } from "./health.ts";
 
 export interface NodeService {
   readonly id: NodeId;
+  readonly health: NodeHealth;
   /** What this node tells of what it does, in the group of `default` and besides. */
   readonly events: EventLog;
   /** The same of what it does in one group. */

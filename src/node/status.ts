@@ -3,8 +3,11 @@ import { replicaStatus, type ReplicaStatus, type StatusSources } from "../replic
 import { levelKnown } from "../wire/mod.ts";
 import type { NodeConfig } from "./config.ts";
 import type { StoreMachine } from "./store_machine.ts";
+import type { HealthStatus } from "../lib/alarms.ts";
 
 export interface NodeStatus extends ReplicaStatus {
+  /** Covers all spaces, so the node computes it only for the status of `default`. */
+  readonly health?: HealthStatus;
   readonly key_count: number;
   readonly state_hash: string;
   /** What this build can read, and what the cluster has agreed to write: see src/wire/level.ts. */

@@ -35,6 +35,8 @@ export class StoreMachine implements Machine {
   readonly pageListeners = new Set<(revision: number) => void>();
   /** Called before an entry compacts the history, with the target revision. */
   readonly compactionListeners = new Set<(revision: number) => void>();
+  /** Called after each entry has been applied completely. */
+  onApplied: (entry: Entry) => void = () => undefined;
   private readonly housekeeping: Housekeeping;
   private readonly onPage: (revision: number) => void;
   private announcedRevision = 0;
@@ -73,7 +75,9 @@ export class StoreMachine implements Machine {
       const revision = compactionIn(entry.payload);
       if (revision > 0) for (const listener of this.compactionListeners) listener(revision);
     }
-    return this.store.applySlice(entry, results, this.limits.applyKeysMax);
+    const isComplete = this.store.applySlice(entry, results, this.limits.applyKeysMax);
+    if (isComplete) this.onApplied(entry);
+    return isComplete;
   }
 
   query(queries: Uint8Array, answers: ByteWriter, begun: LongRead | null = null): QueryResult {

@@ -1,5 +1,6 @@
 /** What is committed: the leader counts copies, and followers learn the result (§5.3, §5.4.2). */
 import { assert } from "../lib/assert.ts";
+import { ProaError } from "../lib/errors.ts";
 import type { Log } from "./log.ts";
 import { votersOf } from "./membership.ts";
 import { quorumValue } from "./quorum.ts";
@@ -93,5 +94,10 @@ export function commitUpTo(state: RaftState, index: number): void {
 /** An append that contradicts a committed entry means that an invariant is broken somewhere: stop, rather than follow or ignore it (rule L5). */
 export function assertAgreesWithCommitted(log: Log, id: EntryId): void {
   if (id.index < log.firstIndex || id.index > log.commitIndex) return;
-  assert(log.matches(id), "an append contradicts a committed entry");
+  if (log.matches(id)) return;
+  throw new ProaError("DATA_CORRUPT", `The leader's log contradicts a committed entry at index ${id.index}`, {
+    hint:
+      "another node was probably started from an old copy of its disk, and this node holds writes that the cluster lost. " +
+      "Save them with proa snapshot save FILE --data DIR, then rejoin with proa node repair --data DIR",
+  });
 }

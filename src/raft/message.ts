@@ -189,7 +189,14 @@ export interface Pulse extends Envelope {
   readonly boot: number;
 }
 
+/** Carries alarms and state hashes between the health monitors of two nodes. The core ignores it. */
+export interface HealthReport extends Envelope {
+  readonly kind: "HealthReport";
+  readonly payload: Uint8Array;
+}
+
 export type Message =
+  | HealthReport
   | RequestPreVote
   | RequestPreVoteResponse
   | RequestVote

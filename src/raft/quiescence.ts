@@ -24,7 +24,9 @@ export function mayRest(state: RaftState, leader: Leader): boolean {
   if (membership.outgoing.length > 0 || !state.isVoter) return false;
   for (const { isLost, matchIndex, commitIndexSent } of leader.progress.values())
     if (!isLost && (matchIndex < log.lastIndex || commitIndexSent < log.commitIndex)) return false;
-  return true;
+  // A leader without a quorum stays awake and steps down. Otherwise the group would appear to be available.
+  const reachable = membership.voters.filter((id) => leader.progress.get(id)?.isLost !== true);
+  return reachable.length > membership.voters.length / 2;
 }
 
 /** A member has agreed to rest, or cannot be heard: if that is true of all, nothing more is sent. */

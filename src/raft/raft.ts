@@ -190,6 +190,7 @@ export class Raft {
       case "Removed":
       case "DirectoryRefused":
         return; // seen to before the terms
+      case "HealthReport":
       case "Pulse":
         return; // the driver's own
       default:

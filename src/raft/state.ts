@@ -310,6 +310,7 @@ export class RaftState {
       case "TimeoutNow":
       case "Removed":
       case "DirectoryRefused":
+      case "HealthReport":
       case "Pulse":
         this.messages.push(message);
         return;

@@ -57,6 +57,10 @@ const paceFactor = 4;
 const slicesAtOnceMax = 8;
 
 export class Snapshotter {
+  /** A snapshot is postponed while this returns false, because running out of disk space stops the node. */
+  hasRoom: () => boolean = () => true;
+  /** Whether the next snapshot is due at once and keeps no trailing entries. */
+  private isUrgent = false;
   private readonly readers: SnapshotReaders;
   private taking: Taking | null = null;
   private receiving: Receiving | null = null;
@@ -119,6 +123,16 @@ export class Snapshotter {
     this.trail.add(entry);
   }
 
+  get isTaking(): boolean {
+    return this.taking !== null;
+  }
+
+  /** Requests a snapshot that replaces the applied log. Returns false if the latest snapshot is current. */
+  compactLog(): boolean {
+    this.isUrgent = this.sinceSnapshot.entries > 0;
+    return this.isUrgent;
+  }
+
   /** One piece of work, if there is any. Returns whether there is more. */
   work(raft: Raft): boolean {
     this.tidy(raft);
@@ -133,6 +147,7 @@ export class Snapshotter {
     if (this.ports.machine.appliedIndex < this.replayEnd) return false;
     const { snapshotEntries, snapshotSizeBytes } = this.limits;
     const { entries, bytes } = this.sinceSnapshot;
+    if (this.isUrgent && entries > 0) return true;
     const bytesMax = Math.max(snapshotSizeBytes, this.imageBytes / 2);
     return entries >= snapshotEntries * this.slack || bytes >= bytesMax * this.slack;
   }
@@ -140,6 +155,7 @@ export class Snapshotter {
   private startTaking(raft: Raft): void {
     const { machine, store } = this.ports;
     if (machine.isApplying) return; // a snapshot is of whole entries
+    if (!this.hasRoom()) return;
     const { log } = raft.view;
     const index = machine.appliedIndex;
     const membership = log.memberships.at(index);
@@ -170,7 +186,8 @@ export class Snapshotter {
       entries: this.sinceSnapshot.entries - covered.entries,
       bytes: this.sinceSnapshot.bytes - covered.bytes,
     };
-    const compacted = this.compactTo(raft, index);
+    const compacted = this.isUrgent ? index : this.compactTo(raft, index);
+    this.isUrgent = false;
     raft.snapshotTaken({ index, term, membership, bytes }, compacted);
     this.ports.logger.log("info", "snapshot taken", { index, term, bytes, compacted });
   }

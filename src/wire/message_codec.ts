@@ -3,6 +3,7 @@
  * Refuses fields that do not fit the kind; knows nothing of frames, addresses and checksums.
  */
 import { unreachable } from "../lib/assert.ts";
+import { crc32 } from "../lib/checksum.ts";
 import { CorruptError, UnknownVersionError } from "../lib/errors.ts";
 import type {
   AppendEntries,
@@ -44,6 +45,7 @@ const numbers: Readonly<Record<MessageKind, number>> = {
   Removed: 14,
   DirectoryRefused: 15,
   Pulse: 16,
+  HealthReport: 17,
 };
 
 const lastKind = Math.max(...Object.values(numbers));
@@ -89,6 +91,8 @@ function ownFieldsOf(message: Message): readonly Field[] {
       return [];
     case "DirectoryRefused":
       return [message.refused];
+    case "HealthReport":
+      return [crc32(message.payload)];
     case "Pulse":
       return [message.boot];
     default:
@@ -105,7 +109,7 @@ export function messageOf(kind: number, route: Route, fields: FieldReader, entri
   if (kind > lastKind) throw new UnknownVersionError("a kind of message that only a newer proa knows");
   const isAppend = kind === numbers.AppendEntries;
   if (!isAppend && entries.table.length > 0) throw new CorruptError("entries in a message that has none");
-  if (!isAppend && kind !== numbers.InstallSnapshot && entries.payloads.length > 0) {
+  if (!isAppend && kind !== numbers.InstallSnapshot && kind !== numbers.HealthReport && entries.payloads.length > 0) {
     throw new CorruptError("payloads in a message that has none");
   }
   const message = readMessage(kind, { ...route, term: fields.integer(), directory: fields.integer() }, fields, entries);
@@ -182,6 +186,9 @@ function readMessage(kind: number, envelope: Envelope, fields: FieldReader, entr
       return { kind: "Removed", ...envelope };
     case numbers.DirectoryRefused:
       return { kind: "DirectoryRefused", ...envelope, refused: fields.integer() };
+    case numbers.HealthReport:
+      if (fields.integer() !== crc32(entries.payloads)) throw new CorruptError("a report does not match its checksum");
+      return { kind: "HealthReport", ...envelope, payload: entries.payloads };
     case numbers.Pulse:
       return { kind: "Pulse", ...envelope, boot: fields.integer() };
     default:

@@ -7,6 +7,7 @@ import { fieldsOfOp as fieldsOfBatchOp } from "../../../client/keys/batch_operat
 import { settingBounds, settingNames } from "../../../wire/mod.ts";
 import { fieldsOfComparison, fieldsOfOp as fieldsOfTxnOp } from "../keys/txn_json.ts";
 import { statusOfCode } from "../request/http_errors.ts";
+import { alarmKinds } from "../../../lib/alarms.ts";
 
 const number = z.int().nonnegative();
 const ids = z.array(z.int().positive());
@@ -235,6 +236,12 @@ export const status = z.object({
   snapshot_index: number,
   revision: number,
   key_count: number,
+  health: z
+    .object({
+      alarms: z.array(z.object({ kind: z.enum(alarmKinds), node: number, message: text })),
+      unavailable_spaces: z.array(text),
+    })
+    .optional(),
   state_hash: z.string().regex(/^([0-9a-f]{16})?$/),
   members: z.object(membership),
   removed: z.boolean(),

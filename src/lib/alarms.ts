@@ -1,0 +1,29 @@
+/** Alarms as nodes exchange them and as `GET /api/status` lists them. See docs/operating/alarms.md. */
+export const alarmKinds = ["NOSPACE", "NOMEMORY", "CORRUPT", "MISMATCH", "ROLLBACK", "CLONE"] as const;
+
+export type AlarmKind = (typeof alarmKinds)[number];
+
+export interface Alarm {
+  readonly kind: AlarmKind;
+  /** The affected node, which need not be the node that raised the alarm. */
+  readonly node: number;
+  readonly message: string;
+}
+
+/** One node's view of health. Field names are a contract. */
+export interface HealthStatus {
+  /** The active alarms of the whole cluster. */
+  readonly alarms: readonly Alarm[];
+  /** Spaces other than `default` that have no working leader. */
+  readonly unavailable_spaces: readonly string[];
+}
+
+/** Whether the alarm makes the node's spaces reject writes that add data. */
+export function blocksWrites({ kind }: Alarm): boolean {
+  return kind === "NOSPACE" || kind === "NOMEMORY";
+}
+
+/** Whether the alarm makes the node reject all reads and writes. */
+export function stopsNode({ kind }: Alarm): boolean {
+  return kind === "CORRUPT" || kind === "ROLLBACK";
+}
