@@ -1,6 +1,6 @@
 /**
- * Checks passwords for a service port, so that nobody can keep a node busy with wrong ones: few at a time, fewer for each source, and a
- * source that was wrong too often has to wait. A password that was right is remembered, and costs nothing the next time.
+ * Verifies passwords and limits guessing by source address. The checks of one address run one after another, and the
+ * limit applies before the cache of correct passwords, so no response reveals anything about a guess that is not counted.
  */
 import { createHmac, randomBytes } from "node:crypto";
 import { isPassword } from "./passwords.ts";
@@ -28,11 +28,15 @@ interface Source {
   /** When it has its full allowance again, if it is right from now on. */
   freeAt: number;
   waiting: number;
+  /** Settles when the last queued check of this source has ended. */
+  last: Promise<unknown>;
 }
 
 export class PasswordChecks {
   private readonly key = randomBytes(32);
   private readonly remembered = new Set<string>();
+  /** Wrong passwords by source. Repeating one is no new guess, so an outdated client does not block its host. */
+  private readonly rejected = new Set<string>();
   /** What is being checked: many requests with one password take one check. */
   private readonly pending = new Map<string, Promise<PasswordCheck>>();
   private readonly sources = new Map<string, Source>();
@@ -46,32 +50,50 @@ export class PasswordChecks {
   check(name: string, password: string, user: User | undefined, from: string): Promise<PasswordCheck> {
     const since = user?.since ?? 0;
     const memo = createHmac("sha256", this.key).update(`${since}\n${name}\n${password}`).digest("base64");
-    if (this.remembered.has(memo)) return Promise.resolve({ kind: "right" });
-    const known = this.pending.get(memo);
+    const key = `${from} ${memo}`;
+    const known = this.pending.get(key);
     if (known !== undefined) return known;
     const source = this.sourceOf(from);
-    const waitMs = source.freeAt - this.now() - (wrongMax - 1) * pauseMs;
-    if (waitMs > 0) return Promise.resolve({ kind: "barred", waitMs });
-    if (this.queue.length >= waitingMax || source.waiting >= waitingOfSourceMax)
-      return Promise.resolve({ kind: "busy" });
-    const check = this.compare(password, user, source).then((isRight): PasswordCheck => {
-      this.pending.delete(memo);
-      if (isRight) this.remember(memo);
-      return { kind: isRight ? "right" : "wrong" };
+    if (source.waiting >= waitingOfSourceMax) return Promise.resolve({ kind: "busy" });
+    source.waiting++;
+    const run = (): Promise<PasswordCheck> => this.compare({ password, memo, key }, user, source);
+    const check = source.last.then(run, run).finally(() => {
+      source.waiting--;
+      this.pending.delete(key);
     });
-    this.pending.set(memo, check);
+    source.last = check;
+    this.pending.set(key, check);
     return check;
   }
 
-  private async compare(password: string, user: User | undefined, source: Source): Promise<boolean> {
-    source.waiting++;
+  private async compare(
+    { password, memo, key }: { readonly key: string; readonly password: string; readonly memo: string },
+    user: User | undefined,
+    source: Source,
+  ): Promise<PasswordCheck> {
+    const waitMs = source.freeAt - this.now() - (wrongMax - 1) * pauseMs;
+    if (waitMs > 0) return { kind: "barred", waitMs };
+    if (this.remembered.has(memo)) return { kind: "right" };
+    if (this.rejected.has(key)) return { kind: "wrong" };
+    const isBusy = this.queue.length >= waitingMax;
+    if (!isBusy && (await this.verify(password, user))) {
+      remember(this.remembered, memo);
+      return { kind: "right" };
+    }
+    if (!isBusy) remember(this.rejected, key);
+    // "Busy" counts as a guess too: it reveals that the password is not in the cache.
+    source.freeAt = Math.max(source.freeAt, this.now()) + pauseMs;
+    return { kind: isBusy ? "busy" : "wrong" };
+  }
+
+  private async verify(password: string, user: User | undefined): Promise<boolean> {
     await this.turn();
-    const isRight = await isPassword(password, user?.digest ?? new Uint8Array(0));
-    source.waiting--;
-    this.running--;
-    this.queue.shift()?.();
-    if (!isRight) source.freeAt = Math.max(source.freeAt, this.now()) + pauseMs;
-    return isRight;
+    try {
+      return await isPassword(password, user?.digest ?? new Uint8Array(0));
+    } finally {
+      this.running--;
+      this.queue.shift()?.();
+    }
   }
 
   private turn(): Promise<void> {
@@ -91,7 +113,7 @@ export class PasswordChecks {
     let source = this.sources.get(from);
     if (source !== undefined) return source;
     if (this.sources.size >= sourcesMax) this.forgetSources();
-    source = { freeAt: -Infinity, waiting: 0 };
+    source = { freeAt: -Infinity, waiting: 0, last: Promise.resolve() };
     this.sources.set(from, source);
     return source;
   }
@@ -106,11 +128,10 @@ export class PasswordChecks {
       this.sources.delete(from);
     }
   }
+}
 
-  private remember(memo: string): void {
-    this.remembered.add(memo);
-    if (this.remembered.size <= rememberedMax) return;
-    const [oldest] = this.remembered;
-    if (oldest !== undefined) this.remembered.delete(oldest);
-  }
+function remember(cache: Set<string>, entry: string): void {
+  cache.add(entry);
+  const [oldest] = cache;
+  if (cache.size > rememberedMax && oldest !== undefined) cache.delete(oldest);
 }

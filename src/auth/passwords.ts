@@ -29,14 +29,22 @@ export async function digestOf(password: string, cost = usualCost): Promise<Uint
 /** Whether `digest` is of `password`. Takes as long where there is no digest, so that nobody learns which users there are. */
 export async function isPassword(password: string, digest: Uint8Array): Promise<boolean> {
   const [found, log2N = 0, r = 0, p = 0] = digest;
-  const isKnown = found === version && digest.length === headBytes + saltBytes + hashBytes;
+  // Older builds stored any parameters. A digest with invalid or excessive ones matches no password.
+  const isAffordable = log2N >= 1 && log2N <= usualCost.log2N && r === usualCost.r && p === usualCost.p;
+  const isKnown = found === version && digest.length === headBytes + saltBytes + hashBytes && isAffordable;
   const salt = isKnown ? digest.subarray(headBytes, headBytes + saltBytes) : new Uint8Array(saltBytes);
   const hash = await hashOf(password, salt, isKnown ? { log2N, r, p } : usualCost);
   return isKnown && timingSafeEqual(hash, digest.subarray(headBytes + saltBytes));
 }
 
+/** Whether `digest` has the format and the cost that {@link digestOf} produces by default. */
+export function isStandardDigest(digest: Uint8Array): boolean {
+  const head = [version, usualCost.log2N, usualCost.r, usualCost.p];
+  return digest.length === headBytes + saltBytes + hashBytes && head.every((byte, at) => digest[at] === byte);
+}
+
 function hashOf(password: string, salt: Uint8Array, { log2N, r, p }: Cost): Promise<Uint8Array> {
-  const options = { N: 2 ** log2N, r, p, maxmem: 256 * 2 ** log2N * r };
+  const options = { N: 2 ** log2N, r, p, maxmem: 256 * 2 ** usualCost.log2N * r };
   return new Promise((resolve, reject) => {
     // The same characters are typed as other code points on other systems.
     scrypt(password.normalize("NFKC"), salt, hashBytes, options, (error, hash) => {

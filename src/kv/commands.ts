@@ -2,16 +2,16 @@
  * What each command does: the revision rules, and nothing else. A command that changes at least one key raises the
  * revision by exactly one, and all keys that it changes share it; any other leaves everything as it is.
  */
-import { assert, unreachable } from "../lib/assert.ts";
 import { Rights } from "../auth/rights.ts";
 import { Rules } from "../auth/rules.ts";
+import { assert, unreachable } from "../lib/assert.ts";
 import { ByteWriter } from "../lib/byte_writer.ts";
 import type { Index } from "../raft/mod.ts";
 import {
   CommandCursor,
   type CommandResult,
-  decodeCompact,
   decodeAs,
+  decodeCompact,
   decodeLease,
   decodeLevel,
   decodeOnce,
@@ -23,20 +23,22 @@ import {
   defaultSpace,
   grantedBody,
   keyBytes,
+  levelOf,
   missingBody,
+  type Once,
   rangeAnswerBytesMax,
+  retainsChanges,
   rulesProblemBody,
   spaceIdBody,
   spaceProblemBody,
+  writeReceipt,
   writeResult,
-  levelOf,
-  retainsChanges,
 } from "../wire/mod.ts";
 import type { KeySpace } from "./key_space.ts";
 import { applyLease, type LeaseOutcome } from "./lease_commands.ts";
+import { noRow, type Row } from "./memory/mod.ts";
 import { deleteRange } from "./range_delete.ts";
 import { Spaces } from "./spaces.ts";
-import { noRow, type Row } from "./memory/mod.ts";
 import type { StoreState } from "./store_state.ts";
 import { applyTxn } from "./txn.ts";
 import type { Pace, Work } from "./work.ts";
@@ -164,6 +166,7 @@ function* workOn(state: StoreState, command: CommandCursor, result: ResultDraft,
     }
     case "once":
       yield* applyOnce(state, command.body(), result, at);
+      limitResponse(result, Math.max(at.answerBytesMax, writeResultsRatioMax * command.body().length));
       break;
     case "query":
       assert(false, "query outside of a transaction");
@@ -224,7 +227,8 @@ function* forbiddenKey(
 
 /** Carries out commands that have not been carried out under this id; else answers with what they answered then. */
 function* applyOnce(state: StoreState, body: Uint8Array, result: ResultDraft, at: Circumstances): Work {
-  const once = decodeOnce(body);
+  const request = decodeOnce(body);
+  const once = state.sessions.idOf(request);
   finish(result, 0);
   if (once.born >= at.index) {
     result.status = "requestUnborn";
@@ -241,7 +245,7 @@ function* applyOnce(state: StoreState, body: Uint8Array, result: ResultDraft, at
     case "new": {
       const { settings, sessions } = state;
       const { pace } = at;
-      result.body = yield* runAll(state, once.commands, at);
+      result.body = yield* runAll(state, request, at);
       sessions.save(once, result.body);
       const limits = { answersMax: settings.request_answers, bytesMax: settings.request_bytes };
       for (let { room } = pace; sessions.forgetBeyond(limits, room); { room } = pace) if (pace.isOver(room)) yield;
@@ -252,8 +256,18 @@ function* applyOnce(state: StoreState, body: Uint8Array, result: ResultDraft, at
   }
 }
 
+/** The results of commands that read nothing are never larger than this multiple of the commands. */
+const writeResultsRatioMax = 8;
+
+/** Withholds a stored response that does not fit into the results of the entry. A retry still finds the response. */
+function limitResponse(result: ResultDraft, bytesMax: number): void {
+  if (result.body === undefined || result.body.length <= bytesMax) return;
+  result.status = "requestExpired";
+  result.body = undefined;
+}
+
 /** The results of `commands`, the same on every node: they are kept. */
-function* runAll(state: StoreState, commands: Uint8Array, at: Circumstances): Work<Uint8Array> {
+function* runAll(state: StoreState, { commands, origin }: Once, at: Circumstances): Work<Uint8Array> {
   const results = new ByteWriter();
   const result: ResultDraft = { status: "ok", revision: 0, modRevision: 0, changed: 0, body: undefined };
   for (const command = new CommandCursor(commands); command.next();) {
@@ -264,6 +278,7 @@ function* runAll(state: StoreState, commands: Uint8Array, at: Circumstances): Wo
     if (work !== null) yield* work;
     writeResult(results, result);
   }
+  if (origin !== undefined) writeReceipt(results, origin);
   return results.take();
 }
 

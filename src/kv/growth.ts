@@ -68,7 +68,7 @@ function growthByOne(counted: Counted, command: CommandCursor, sizes: Sizes): nu
     }
     case "once": {
       const once = decodeOnce(command.body());
-      return sessions.find(once).kind === "new" ? growth(counted, once.commands, sizes) : 0; // else it is only answered
+      return sessions.find(sessions.idOf(once)).kind === "new" ? growth(counted, once.commands, sizes) : 0; // else it is only answered
     }
     default:
       return 0;

@@ -5,9 +5,8 @@
  */
 import { crc32 } from "../lib/checksum.ts";
 import { RingQueue } from "../lib/ring_queue.ts";
-import { keyBytes } from "../wire/mod.ts";
-import type { RequestId } from "../wire/mod.ts";
-import { StateHash, hashOfNumbers } from "./state_hash.ts";
+import { haveDifferentOwners, keyBytes, type Once, readStoredResponse, type RequestId } from "../wire/mod.ts";
+import { hashOfNumbers, StateHash } from "./state_hash.ts";
 
 export type Remembered =
   | { readonly kind: "answered"; readonly answer: Uint8Array }
@@ -65,6 +64,20 @@ export class Sessions {
 
   get saved(): number {
     return this.savedCount;
+  }
+
+  /**
+   * The id under which the response to `request` is stored. The first user of an id takes the id itself, so a retry finds
+   * it even if authentication or the feature level changed in between. Any other user gets a private id.
+   */
+  idOf({ born, session, seq, origin }: Once): RequestId {
+    const shared = { born, session, seq };
+    if (origin === undefined || origin.owner === 0) return shared;
+    const first = this.find(shared);
+    if (first.kind === "new") return shared;
+    const own = { born, session: `${session}@${origin.owner}`, seq }; // clients cannot put "@" into a name
+    if (first.kind === "expired") return this.find(own).kind === "answered" ? own : shared;
+    return haveDifferentOwners(readStoredResponse(first.answer).origin, origin) ? own : shared;
   }
 
   find(id: RequestId): Remembered {

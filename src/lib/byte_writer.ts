@@ -1,5 +1,6 @@
 /** One growing buffer that values are appended to, big-endian. The caller that takes the bytes decides whether to copy. */
 import { assert } from "./assert.ts";
+import { ProaError } from "./errors.ts";
 
 const utf8 = new TextEncoder();
 
@@ -22,6 +23,9 @@ export class ByteWriter {
   }
 
   u16(value: number): void {
+    // Most 16-bit fields are lengths. A truncated length would make the bytes after it unreadable.
+    if (value > 0xffff)
+      throw new ProaError("TOO_LARGE", `Cannot encode a field of length ${value}: the limit is 65535`);
     this.reserve(2);
     this.buffer[this.end] = value >> 8;
     this.buffer[this.end + 1] = value;

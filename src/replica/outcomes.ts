@@ -20,6 +20,8 @@ export interface Refusal {
   readonly kind: "notApplied";
   readonly reason: RefusalReason;
   readonly leader: NodeId | null;
+  /** Set on an `overloaded` read whose response exceeded the size limit. Retrying it unchanged cannot help. */
+  readonly isTooLarge?: true;
 }
 
 /** The three ends of a write (rule C2). */

@@ -55,7 +55,7 @@ export class Reads {
       case "unsettled":
         return this.queue.addConfirmed(request, machine.appliedIndex + 1);
       case "tooLarge":
-        return request.done(refuse(raft.view, "overloaded"));
+        return request.done({ ...refuse(raft.view, "overloaded"), isTooLarge: true });
       default:
         this.queue.addBegun(request, end);
         wake();

@@ -4,7 +4,7 @@ import { ByteWriter } from "../lib/byte_writer.ts";
 import type { ProaError } from "../lib/errors.ts";
 import type { Consistency } from "../node/mod.ts";
 import type { Index } from "../raft/mod.ts";
-import { defaultSpace, readRangeAnswer, writeRange } from "../wire/mod.ts";
+import { defaultSpace, readRangeAnswer, type RequestId, writeRange } from "../wire/mod.ts";
 import { auditRefusal } from "./access/audit.ts";
 import type { Caller } from "./access/caller.ts";
 import type { Need } from "./access/need.ts";
@@ -20,12 +20,14 @@ export interface Call {
   readonly deadline: number;
   /** Names the call in the audit log if it is denied, for example `PUT /v1/kv/{key}`. */
   readonly label?: string | undefined;
+  /** Makes the write of this call safe to retry. */
+  readonly idempotency?: { readonly id: RequestId; readonly fingerprint: Uint8Array | null } | undefined;
   /** Set if another node forwarded the call: the role in which it addressed this node. */
   readonly forwardedTo?: ForwardTarget | undefined;
 }
 
 /** Encoded commands or queries. */
-export type Batch = Pick<ServiceRequest, "kind" | "consistency" | "count" | "body">;
+export type Batch = Pick<ServiceRequest, "kind" | "consistency" | "count" | "body" | "fingerprint">;
 
 /** Decodes a response. It must copy the bytes that it keeps. */
 export type Decode<T> = (response: ByteReader, appliedIndex: Index) => T;
@@ -109,7 +111,7 @@ export function streamGuard(call: Call, need: Need): () => ProaError | null {
 
 function send<T>(
   call: Call,
-  { kind, consistency, count, body }: Batch,
+  { kind, consistency, count, body, fingerprint }: Batch,
   isFromLeader: boolean,
   decode: Decode<T>,
 ): Promise<T> {
@@ -121,6 +123,7 @@ function send<T>(
     consistency,
     count,
     body,
+    fingerprint,
     group: context.group,
     hops,
     timeoutMs,

@@ -5,10 +5,11 @@
 import type { Rules } from "../auth/rules.ts";
 import { ByteReader } from "../lib/byte_reader.ts";
 import { ByteWriter } from "../lib/byte_writer.ts";
+import type { ProaError } from "../lib/errors.ts";
 import { payloadHeaderBytesMax } from "../wire/mod.ts";
 import type { ServiceContext } from "./context.ts";
 import { nodeTimeoutMs } from "./limits.ts";
-import { isCausedByContent, type OnOutcome, type ServiceRequest, skipResponse } from "./request.ts";
+import { deliver, isCausedByContent, type OnOutcome, type ServiceRequest, skipResponse } from "./request.ts";
 import type { RouteOutcome } from "./routing/router.ts";
 
 /** Appends one command or query. It may throw a {@link ProaError}. */
@@ -90,7 +91,8 @@ export class Coalescer {
       for (const { request, done } of calls) {
         const start = body.length - reader.remaining;
         skipResponse(reader, request.kind);
-        done(
+        deliver(
+          done,
           pipeline.complete(request, rules, {
             kind: "done",
             body: body.subarray(start, body.length - reader.remaining),
@@ -98,15 +100,16 @@ export class Coalescer {
           }),
         );
       }
-    } else if (
-      outcome.kind === "policyChanged" ||
-      outcome.error.code === "UNAUTHORIZED" ||
-      isCausedByContent(outcome.error)
-    ) {
+    } else if (outcome.kind === "policyChanged" || this.shouldSplit(outcome.error)) {
       // Nothing was applied, and the cause may be a single call, such as one that exceeds the quota.
       const timeoutMs = Math.max(1, Math.floor(deadline - clock.now()));
       for (const { request, done } of calls) pipeline.submit({ ...request, timeoutMs }, done);
-    } else for (const { request, done } of calls) done(pipeline.complete(request, rules, outcome));
+    } else for (const { request, done } of calls) deliver(done, pipeline.complete(request, rules, outcome));
+  }
+
+  private shouldSplit(error: ProaError): boolean {
+    const mayBeTooLarge = this.template.kind === "read" && error.code === "OVERLOADED";
+    return mayBeTooLarge || error.code === "UNAUTHORIZED" || isCausedByContent(error);
   }
 
   private requestOf(body: Uint8Array, count: number): ServiceRequest {
@@ -121,7 +124,7 @@ export class Coalescer {
       hops: 0,
       count,
       body,
-      waitsIfOverloaded: true,
+      waitsIfOverloaded: kind === "write" || count === 1,
     };
   }
 }

@@ -171,3 +171,10 @@ export function transferError(
     }
   }
 }
+
+/** The code is OVERLOADED because released clients split a batch of reads when they receive that code. */
+export function responseTooLargeError(): ProaError {
+  return new ProaError("OVERLOADED", "Cannot read: the response exceeds the size limit", {
+    hint: "read fewer keys in one request",
+  });
+}

@@ -11,6 +11,8 @@ export interface ServiceLimits {
   readonly jsonBytesMax: number;
   /** The largest body of a batch of operations: what fits into a message of the binary protocol, in base64. Bytes. */
   readonly batchBytesMax: number;
+  /** The keys and values in the response to a batch, as JSON. Bytes. */
+  readonly batchResponseBytesMax: number;
   /** Request bodies that are being received, together: what slow or many uploads can hold in memory. Bytes. */
   readonly receivingBytesMax: number;
   /** The largest WebSocket message: a batch must fit into one log entry. Bytes. */
@@ -45,6 +47,7 @@ export const defaultServiceLimits: ServiceLimits = {
   valueBytesMax: 1024 * 1024,
   jsonBytesMax: 64 * 1024,
   batchBytesMax: 6 * 1024 * 1024,
+  batchResponseBytesMax: 32 * 1024 * 1024,
   receivingBytesMax: 256 * 1024 * 1024,
   messageBytesMax: 4 * 1024 * 1024,
   queriesMax: 1024,

@@ -2,18 +2,23 @@
  * The steps that every read and write passes, whatever its protocol: identify, validate, authorize, route and audit.
  * The leader checks the quota when it proposes. A permitted request reaches the router synchronously and in order.
  */
+import { touchesLeases } from "../auth/permits.ts";
+import { Rights } from "../auth/rights.ts";
 import type { Rules } from "../auth/rules.ts";
 import { ProaError } from "../lib/errors.ts";
+import { reportInternalError } from "../net/http/failure_boundary.ts";
 import type { Clock, NodeService } from "../node/mod.ts";
-import { levelOf, markPayloads, type PayloadMarks, unmarkResults } from "../wire/mod.ts";
+import { hasRequestId, levelOf } from "../wire/mod.ts";
 import type { Access } from "./access/access.ts";
-import { auditRequest } from "./access/audit.ts";
+import { auditRefusal, auditRequest } from "./access/audit.ts";
 import { stranger } from "./access/caller.ts";
+import { redactLeaseDenials } from "./access/lease_denials.ts";
 import { reusedError } from "./errors.ts";
-import { spaceOf } from "./group.ts";
+import { groupZero, spaceOf } from "./group.ts";
 import { nodeTimeoutMs, type ServiceLimits } from "./limits.ts";
 import { inTime } from "./metrics/in_time.ts";
 import { failed, type OnOutcome, type ServiceOutcome, type ServiceRequest } from "./request.ts";
+import { bindRequestIds, type BoundRequest, checkReceipts, type IdConflict } from "./request_ids.ts";
 import type { Router } from "./routing/router.ts";
 import { Validator } from "./validator.ts";
 
@@ -33,6 +38,7 @@ interface Attempt {
   readonly done: OnOutcome;
   /** Whether the access policy was refreshed for this request. That happens at most once. */
   isRefreshed: boolean;
+  hadIdConflict: boolean;
 }
 
 export class Pipeline {
@@ -45,10 +51,10 @@ export class Pipeline {
   /** Runs one request. `done` is called within the timeout of the request. */
   submit(request: ServiceRequest, done: OnOutcome): void {
     const deadline = this.options.clock.now() + nodeTimeoutMs(request.timeoutMs);
-    const attempt = { request, deadline, done, isRefreshed: false };
+    const attempt = { request, deadline, done, isRefreshed: false, hadIdConflict: false };
     const invalid = this.validator.check(request);
     if (invalid === null) this.authorizeAndRoute(attempt);
-    else if (invalid.code === "UPGRADE_NEEDED") this.raiseLevel(attempt, levelOf.ranges);
+    else if (invalid.code === "UPGRADE_NEEDED") this.raiseLevel(attempt, this.validator.levelNeeded(request));
     else done(failed(new ProaError(invalid.code, invalid.message)));
   }
 
@@ -61,7 +67,7 @@ export class Pipeline {
   complete(request: ServiceRequest, rules: Rules, outcome: ServiceOutcome): ServiceOutcome {
     const { access } = this.options;
     const visible = outcome.kind === "done" && access.rules.enabled ? this.filter(request, rules, outcome) : outcome;
-    if (access.audit !== null) auditRequest(access.audit, request, this.spaceOf(request), visible);
+    if (access.audit !== null) auditRequest(access.audit, this.options.node, request, visible);
     return visible;
   }
 
@@ -71,15 +77,42 @@ export class Pipeline {
     const { rules } = access;
     const denial = this.denialOf(request);
     if (denial !== null) return this.refreshOrDeny(attempt, denial);
-    const marked = request.kind === "write" && request.hops === 0 ? markPayloads(request.body) : null;
-    const routed = marked === null ? request : { ...request, body: marked.commands, inFrame: true };
+    const bound = this.bind(request);
+    const routed = bound === null ? request : { ...request, body: bound.commands, inFrame: true };
     router.route(routed, rules, deadline, (outcome) => {
       if (outcome.kind === "policyChanged") return this.authorizeAndRoute(again(attempt));
       // The leader may have applied a policy that this node has not seen yet.
       if (outcome.kind === "failed" && outcome.error.code === "UNAUTHORIZED")
         return this.refreshOrDeny(again(attempt), outcome.error);
-      attempt.done(this.complete(request, rules, marked === null ? outcome : withoutMarks(outcome, marked.marks)));
+      if (bound === null || outcome.kind === "failed") return attempt.done(this.complete(request, rules, outcome));
+      const body = checkReceipts(outcome.body, bound, () => this.rightsOf(request).mayReadAll);
+      if (typeof body === "string") this.onIdConflict(attempt, body);
+      else attempt.done(this.complete(request, rules, { ...outcome, body }));
     });
+  }
+
+  /** Only the first node of a request binds its ids. With authentication on, only a node can claim a later hop. */
+  private bind(request: ServiceRequest): BoundRequest | null {
+    const { kind, hops, body, caller = stranger } = request;
+    if (kind !== "write" || !hasRequestId(body)) return null;
+    const { node, access } = this.options;
+    const { enabled } = access.rules;
+    if (hops > 0 && (!enabled || caller.isForwarded)) return null;
+    return bindRequestIds(request, enabled ? caller.user : null, node.view(groupZero).level);
+  }
+
+  /** Two users can use the same id only from feature level 4, so the first such conflict raises the level. */
+  private onIdConflict(attempt: Attempt, conflict: IdConflict): void {
+    const reject = (): void => this.fail(attempt, reusedError());
+    if (conflict === "otherRequest" || attempt.hadIdConflict) return reject();
+    attempt.hadIdConflict = true;
+    const raised = this.options.raiseLevel({ level: levelOf.origins, deadline: attempt.deadline });
+    raised.then(() => this.authorizeAndRoute(attempt), reject).catch(report);
+  }
+
+  private rightsOf(request: ServiceRequest): Rights {
+    const rights = this.options.access.rightsOf(request.caller ?? stranger, this.spaceOf(request));
+    return rights instanceof Rights ? rights : Rights.none;
   }
 
   private denialOf(request: ServiceRequest): ProaError | null {
@@ -95,10 +128,12 @@ export class Pipeline {
     if (attempt.isRefreshed || (consistency === "stale" && denial.code === "FORBIDDEN"))
       return this.fail(attempt, denial);
     attempt.isRefreshed = true;
-    void inTime(access.renew(caller), clock, attempt.deadline - clock.now()).then((renewed) => {
-      if (renewed === null) this.fail(attempt, denial);
-      else this.authorizeAndRoute(attempt);
-    });
+    inTime(access.renew(caller), clock, attempt.deadline - clock.now())
+      .then((renewed) => {
+        if (renewed === null) this.fail(attempt, denial);
+        else this.authorizeAndRoute(attempt);
+      })
+      .catch(report);
   }
 
   /** The first request that uses a newer feature raises the level, provided that it is valid and permitted. */
@@ -112,13 +147,15 @@ export class Pipeline {
       () => this.denialOf(request),
       (denial) => {
         if (denial !== null) return this.fail(attempt, denial);
-        raiseLevel({ level, deadline }).then(
-          () => this.authorizeAndRoute(attempt),
-          (error: unknown) => {
-            if (!(error instanceof ProaError)) throw error;
-            this.fail(attempt, error);
-          },
-        );
+        raiseLevel({ level, deadline })
+          .then(
+            () => this.authorizeAndRoute(attempt),
+            (error: unknown) => {
+              if (!(error instanceof ProaError)) throw error;
+              this.fail(attempt, error);
+            },
+          )
+          .catch(report);
       },
     );
   }
@@ -126,8 +163,13 @@ export class Pipeline {
   /** A read is authorized again if the policy changed meanwhile. The keys of a lease are known only from the result. */
   private filter(request: ServiceRequest, rules: Rules, outcome: ServiceOutcome & { kind: "done" }): ServiceOutcome {
     const { access } = this.options;
-    const { caller = stranger, body, kind } = request;
-    if (kind === "write") return outcome;
+    const { caller = stranger, body, kind, label = kind } = request;
+    if (kind === "write") {
+      const rights = this.rightsOf(request);
+      if (rights.isRoot || !touchesLeases(body)) return outcome;
+      const onDenial = (error: ProaError | null): void => auditRefusal(access.audit, caller, label, error);
+      return { ...outcome, body: redactLeaseDenials(body, outcome.body, rights, onDenial) };
+    }
     const denial =
       (access.rules === rules ? null : this.denialOf(request)) ??
       access.problemWithAnswer(caller, { queries: body, answers: outcome.body, space: this.spaceOf(request) });
@@ -148,8 +190,6 @@ function again(attempt: Attempt): Attempt {
   return { ...attempt, request: { ...attempt.request, inFrame: false } };
 }
 
-function withoutMarks(outcome: ServiceOutcome, marks: PayloadMarks): ServiceOutcome {
-  if (outcome.kind === "failed") return outcome;
-  const body = unmarkResults(outcome.body, marks);
-  return body === null ? { kind: "failed", error: reusedError() } : { ...outcome, body };
+function report(error: unknown): void {
+  reportInternalError("request", error);
 }

@@ -1,6 +1,7 @@
 /** A read or write of the store, as the pipeline and the router see it. */
 import type { ByteReader } from "../lib/byte_reader.ts";
 import type { ProaError } from "../lib/errors.ts";
+import { reportInternalError } from "../net/http/failure_boundary.ts";
 import type { Index } from "../raft/mod.ts";
 import { type ChangesQuery, readResult, type RpcRequest } from "../wire/mod.ts";
 import type { Caller } from "./access/caller.ts";
@@ -12,6 +13,8 @@ export interface ServiceRequest extends Omit<RpcRequest, "requestId" | "kind" | 
   readonly caller?: Caller;
   /** Names the request in the audit log if it is denied. */
   readonly label?: string | undefined;
+  /** Replaces the digest of the commands when a retry is compared with the first request under its id. */
+  readonly fingerprint?: number | undefined;
   /** Set if the client encoded the commands, so no operation audits the administrative commands among them. */
   readonly isRaw?: boolean;
   /** Set for commands that only a leader may create, such as compactions. Clients cannot set it. */
@@ -60,4 +63,13 @@ const contentCodes: ReadonlySet<string> = new Set([
 /** Whether a batch had no effect because of something in it. Its other commands may succeed if sent separately. */
 export function isCausedByContent({ applied, code }: ProaError): boolean {
   return applied === "no" && contentCodes.has(code);
+}
+
+/** Calls a protocol's callback. An exception must not reach the node's turn, or the other calls of a batch. */
+export function deliver<T>(done: (outcome: T) => void, outcome: T): void {
+  try {
+    done(outcome);
+  } catch (error) {
+    reportInternalError("request", error);
+  }
 }

@@ -1,7 +1,16 @@
 /** Checks the format and the limits of a request before anything else reads its bytes. */
 import type { NodeService } from "../node/mod.ts";
 import type { GroupId } from "../raft/mod.ts";
-import { type CommandLimits, levelOf, refused, type Refused, validateCommands, validateQueries } from "../wire/mod.ts";
+import {
+  type CommandLimits,
+  levelKnown,
+  levelOf,
+  refused,
+  type Refused,
+  validateCommands,
+  validateQueries,
+} from "../wire/mod.ts";
+import { checkRules } from "./access/policy_limits.ts";
 import { groupZero } from "./group.ts";
 import type { ServiceLimits } from "./limits.ts";
 import type { ServiceRequest } from "./request.ts";
@@ -17,7 +26,7 @@ export class Validator {
 
   /** Why `request` is invalid at feature level `level`, which defaults to the agreed level; null if it is valid. */
   check({ kind, body, count, group, isFromLeader }: ServiceRequest, level?: number): Refused | null {
-    if (isFromLeader === true) return null;
+    if (isFromLeader === true) return null; // checked when it is proposed
     const check = kind === "write" ? validateCommands(body, this.commandLimits(group, level)) : validateQueries(body);
     if (!check.ok) return check;
     if (check.count !== count)
@@ -27,11 +36,23 @@ export class Validator {
     return refused("TOO_LARGE", `Cannot read: the request holds ${count} queries, the limit is ${queriesMax}`);
   }
 
+  /** The lowest feature level that supports everything in `request`. */
+  levelNeeded(request: ServiceRequest): number {
+    let level = 1;
+    while (level < levelKnown && this.check(request, level)?.code === "UPGRADE_NEEDED") level++;
+    return level;
+  }
+
   private commandLimits(group: GroupId, level = this.node.view(groupZero).level): CommandLimits {
     let known = this.byLevel[level];
     if (known === undefined) {
-      const spaces = { valueBytesMax: this.limits.valueBytesMax, comparesRanges: level >= levelOf.ranges };
-      this.byLevel[level] = known = { spaces, cluster: { ...spaces, level } };
+      const spaces = {
+        valueBytesMax: this.limits.valueBytesMax,
+        comparesRanges: level >= levelOf.ranges,
+        etcdCommands: level >= levelOf.etcd,
+        origins: level >= levelOf.origins,
+      };
+      this.byLevel[level] = known = { spaces, cluster: { ...spaces, level, checkRules } };
     }
     return group === groupZero ? known.cluster : known.spaces;
   }

@@ -185,10 +185,13 @@ export function leaseError(action: string, { status, body }: CommandResult): Pro
       return leaseNotFound(action, id);
     }
     case "forbidden": {
-      const key = JSON.stringify(new TextDecoder().decode(body).slice(0, 100));
+      const key =
+        body === undefined || body.length === 0
+          ? "a key"
+          : JSON.stringify(new TextDecoder().decode(body).slice(0, 100));
       return new ProaError(
         "FORBIDDEN",
-        `Cannot ${action}: its user lacks the right to write ${key}, which hangs on it`,
+        `Cannot ${action}: its user lacks the right to write ${key}, which is attached to the lease`,
         {
           hint: "a lease that is not renewed ends by itself, with all its keys",
         },

@@ -22,6 +22,8 @@ export const levelOf = {
   records: 4,
   /** Leases with etcd's semantics, compactions that retain their last revision, and long transactions. */
   etcd: 4,
+  /** Requests with an id that carry their fingerprint and their owner in a field. */
+  origins: 4,
 } as const;
 
 /** The level of this build. */

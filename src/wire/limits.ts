@@ -14,6 +14,10 @@ export interface CommandLimits {
   readonly level?: number;
   /** Whether transactions may compare ranges, which members of older builds cannot read: see `levelOf` in level.ts. */
   readonly comparesRanges?: boolean;
+  /** Whether requests with an id may carry an origin. */
+  readonly origins?: boolean;
+  /** Checks the body of a command that changes users and roles. */
+  readonly checkRules?: (body: Uint8Array) => Refused | null;
   /** Whether commands of the feature level `etcd` are accepted. */
   readonly etcdCommands?: boolean;
   /** Overrides the default limit on the comparisons of a transaction and on the operations of each branch. */
@@ -67,4 +71,12 @@ export function refuse(problem: Refused | null): void {
 function lengthProblem(subject: string, length: number, limit: { readonly bytesMax: number }): Refused | null {
   if (length <= limit.bytesMax) return null;
   return refused("TOO_LARGE", `${subject} has ${length} bytes, the limit is ${limit.bytesMax}`);
+}
+
+/** A frame between nodes has at most 8 MiB, including its headers. */
+const entryBytesMax = 8 * 1024 * 1024 - 64 * 1024;
+
+/** Throws TOO_LARGE if commands of this length could not be replicated. */
+export function checkEntrySize(length: number): void {
+  refuse(lengthProblem("Cannot write: the log entry", length, { bytesMax: entryBytesMax }));
 }

@@ -17,6 +17,7 @@ export * from "./payload.ts";
 export * from "./payload_mark.ts";
 export * from "./query_codec.ts";
 export * from "./query_cursor.ts";
+export * from "./receipt.ts";
 export * from "./records_codec.ts";
 export * from "./result_codec.ts";
 export * from "./rpc_codec.ts";

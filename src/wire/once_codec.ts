@@ -2,12 +2,13 @@
  * The bytes of requests that take effect at most once, however often they arrive: commands under a name that stays the
  * same when they are sent again (rule C1).
  *
- *     body of "once"   u8 sessionLength, session, u53 born, u53 seq, commands
- *     body of result   the results of the commands
+ *     body of "once"   u8 sessionLength (0x80: with an origin), session, u53 born, u53 seq, [origin], commands
+ *     origin           u53 fingerprint, u53 owner; from feature level 4
+ *     body of result   the results of the commands, then a receipt if the request has an origin (receipt.ts)
  */
-import { ByteReader } from "../lib/byte_reader.ts";
+import { ByteReader, u32At } from "../lib/byte_reader.ts";
 import type { ByteWriter } from "../lib/byte_writer.ts";
-import { CorruptError, ProaError } from "../lib/errors.ts";
+import { CorruptError, invalidRequest, ProaError } from "../lib/errors.ts";
 import { beginBodyCommand, endBodyCommand } from "./command_codec.ts";
 
 /** The name of a request. No two different requests may have the same. */
@@ -20,11 +21,21 @@ export interface RequestId {
   readonly seq: number;
 }
 
+/** Distinguishes a retry from a different request with the same id. */
+export interface RequestOrigin {
+  /** A 52-bit digest of the commands, or of the fingerprint that the client supplied. */
+  readonly fingerprint: number;
+  /** A 52-bit digest of the user's name; 0 while authentication is disabled. */
+  readonly owner: number;
+}
+
 export interface Once extends RequestId {
+  readonly origin?: RequestOrigin | undefined;
   /** A view. */
   readonly commands: Uint8Array;
 }
 
+const flagOrigin = 0x80;
 const utf8 = new TextEncoder();
 const ascii = new TextDecoder("latin1");
 const sessionPattern = /^[A-Za-z0-9_]{1,64}$/;
@@ -37,13 +48,18 @@ export function writeOnce(writer: ByteWriter, { commands, ...id }: Once): void {
 }
 
 /** The same for commands that are appended behind this, up to {@link endOnce}, which takes what is returned. */
-export function beginOnce(writer: ByteWriter, { born, session, seq }: RequestId): number {
+export function beginOnce(writer: ByteWriter, { born, session, seq, origin }: Omit<Once, "commands">): number {
   const start = beginBodyCommand(writer, "once");
   const name = utf8.encode(session);
-  writer.u8(name.length);
+  if (name.length >= flagOrigin) throw invalidRequest("encode the request id", "its name is too long");
+  writer.u8(origin === undefined ? name.length : name.length | flagOrigin);
   writer.bytes(name);
   writer.u53(born);
   writer.u53(seq);
+  if (origin !== undefined) {
+    writer.u53(origin.fingerprint);
+    writer.u53(origin.owner);
+  }
   return start;
 }
 
@@ -52,9 +68,13 @@ export const endOnce = endBodyCommand;
 /** Throws {@link CorruptError}. The commands are not looked at. */
 export function decodeOnce(body: Uint8Array): Once {
   const reader = new ByteReader(body);
-  const session = ascii.decode(reader.bytes(reader.u8()));
+  const first = reader.u8();
+  const session = ascii.decode(reader.bytes(first & ~flagOrigin));
   if (!sessionPattern.test(session)) throw new CorruptError("a session that has no name");
-  return { session, born: reader.u53(), seq: reader.u53(), commands: reader.bytes(reader.remaining) };
+  const born = reader.u53();
+  const seq = reader.u53();
+  const origin = (first & flagOrigin) === 0 ? undefined : { fingerprint: reader.u53(), owner: reader.u53() };
+  return { session, born, seq, origin, commands: reader.bytes(reader.remaining) };
 }
 
 /** `1042-k3J9x.7`: born, session and number; the number 1 is left out. */
@@ -89,4 +109,14 @@ export function onceProblem(status: string): ProaError | null {
     default:
       return null;
   }
+}
+
+const onceKind = 7;
+const commandHeaderBytes = 6;
+
+/** Whether any of these valid commands has a request id. Reads only the command headers. */
+export function hasRequestId(commands: Uint8Array): boolean {
+  for (let at = 0; at < commands.length; at += commandHeaderBytes + u32At(commands, at + 2))
+    if (commands[at] === onceKind) return true;
+  return false;
 }

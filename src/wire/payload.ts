@@ -62,7 +62,7 @@ export function validateCommands(commands: Uint8Array, limits: CommandLimits): B
   return { ok: true, count };
 }
 
-const etcdLevelMissing = refused("UPGRADE_NEEDED", "Cannot write: the cluster has not agreed on feature level 4");
+const levelMissing = refused("UPGRADE_NEEDED", "Cannot write: the cluster has not agreed on feature level 4");
 
 function commandProblem(cursor: CommandCursor, limits: CommandLimits): Refused | null {
   switch (cursor.kind) {
@@ -80,19 +80,21 @@ function commandProblem(cursor: CommandCursor, limits: CommandLimits): Refused |
       return settingsProblem(decodeSettings(cursor.body()));
     case "txn":
       return txnBodyProblem(cursor.body(), limits);
-    case "once":
-      return onceBatchProblem(decodeOnce(cursor.body()).commands, limits);
+    case "once": {
+      const { origin, commands } = decodeOnce(cursor.body());
+      return origin !== undefined && limits.origins !== true ? levelMissing : onceBatchProblem(commands, limits);
+    }
     case "query":
       return queryProblem(decodeQuery(cursor.body()));
     case "lease": {
       const command = decodeLease(cursor.body());
       const needsLevel = command.kind === "grant" && command.etcd !== undefined && limits.etcdCommands !== true;
-      return needsLevel ? etcdLevelMissing : leaseProblem(command);
+      return needsLevel ? levelMissing : leaseProblem(command);
     }
     case "compact":
       return refused("INVALID_REQUEST", "Cannot compact: the leader does it, by the settings of the history");
     case "rules":
-      if ((limits.level ?? 0) >= levelOf.users) return null;
+      if ((limits.level ?? 0) >= levelOf.users) return limits.checkRules?.(cursor.body()) ?? null;
       return refused("INVALID_REQUEST", "Cannot change users and roles: POST /v1/level comes first");
     case "space":
       if ((limits.level ?? 0) >= levelOf.spaces) return null;
@@ -115,9 +117,7 @@ function txnBodyProblem(body: Uint8Array, limits: CommandLimits): Refused | null
   if (limits.comparesRanges !== true && comparesRanges(txn))
     return refused("UPGRADE_NEEDED", "Cannot compare ranges: the cluster has not agreed on that yet");
   const problem = txnProblem(txn, (operation) => commandProblem(operation, limits), limits.txnOperationsMax);
-  return (
-    problem ?? (txn.compare.length >= longComparisonCount && limits.etcdCommands !== true ? etcdLevelMissing : null)
-  );
+  return problem ?? (txn.compare.length >= longComparisonCount && limits.etcdCommands !== true ? levelMissing : null);
 }
 
 /** What is wrong with the commands of a request with an id. */

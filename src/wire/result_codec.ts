@@ -23,6 +23,7 @@ const statuses = [
   "rulesRefused",
   "forbidden",
   "spaceRefused",
+  "receipt",
 ] as const;
 
 export type ResultStatus = (typeof statuses)[number];
@@ -37,8 +38,9 @@ export interface CommandResult {
    * - `leaseExists`, `tooManyLeases`: it granted no lease, because there is one with this id, or no room.
    * - `rulesChanged`: it changed nothing, because the rules by which it was checked no longer hold: it is to be checked again.
    * - `rulesRefused`: it did not change the rules; the body says why.
-   * - `forbidden`: it changed nothing, because its user may not write the key in the body.
+   * - `forbidden`: it changed nothing, because its user may not write the key in the body. Empty: an unreadable key.
    * - `spaceRefused`: it did not change the directory of spaces; the body says why.
+   * - `receipt`: not the result of a command; the body is the origin of a request with an id.
    */
   readonly status: ResultStatus;
   /** The revision of the store after the command. */

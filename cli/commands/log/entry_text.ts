@@ -44,9 +44,14 @@ function commandAt(cursor: CommandCursor): ShownCommand {
     case "lease":
       return leaseCommand(decodeLease(cursor.body()));
     case "once": {
-      const { commands, ...id } = decodeOnce(cursor.body());
+      const { commands, origin, ...id } = decodeOnce(cursor.body());
       const nested = shownCommands(new CommandCursor(commands));
-      const facts = { command: kind, request_id: requestIdText(id), commands: nested.map((command) => command.facts) };
+      const facts = {
+        command: kind,
+        request_id: requestIdText(id),
+        ...origin,
+        commands: nested.map((command) => command.facts),
+      };
       return { facts, text: `once ${nested.map(({ text }) => text).join(", ")}` };
     }
     default: {

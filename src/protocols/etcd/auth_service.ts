@@ -2,9 +2,9 @@
 import { ProaError } from "../../lib/errors.ts";
 import { successor } from "../../lib/key_order.ts";
 import { grpcCodes } from "../../net/http2/mod.ts";
+import { checkedName } from "../../service/access/policy_limits.ts";
 import {
   changeRules,
-  checkedName,
   digestOfPassword,
   disableUsers,
   enableUsers,

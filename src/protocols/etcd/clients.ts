@@ -70,6 +70,9 @@ class ClientsOfSpace {
     const token = call.metadata("token") ?? call.metadata("authorization");
     const commonName = client.certificate?.commonName ?? "";
     const authorization = token === null || /\s/.test(token.trim()) ? token : `Bearer ${token}`;
+    // A cached password would let a blocked address test guesses, so each call with a password is checked.
+    if (token !== null && /^\s*basic\s/i.test(token))
+      return this.contextFor(new Caller(client.address, { authorization, commonName: null }));
     const name = [client.address, commonName, authorization ?? ""].join("\n");
     const known = this.known.get(name);
     if (known !== undefined) return known;

@@ -4,27 +4,29 @@
  * outdated by the time it takes effect is checked again: reads before they are answered, writes by the stamp of their entry.
  */
 import type { AuditLog } from "../../auth/audit_log.ts";
-import { lackOfCommands, lackOfQueries, lackOfQuery, touchesLeases } from "../../auth/permits.ts";
 import { PasswordChecks } from "../../auth/password_checks.ts";
+import { lackOfCommands, lackOfQueries, lackOfQuery, touchesLeases } from "../../auth/permits.ts";
 import { Rights } from "../../auth/rights.ts";
 import type { Rules, User } from "../../auth/rules.ts";
 import { type Claims, readToken, type Seal, writeToken } from "../../auth/tokens.ts";
-import type { ServerRequest } from "../../net/http/types.ts";
 import { ByteReader } from "../../lib/byte_reader.ts";
 import { ByteWriter } from "../../lib/byte_writer.ts";
 import type { ProaError } from "../../lib/errors.ts";
+import { reportInternalError } from "../../net/http/failure_boundary.ts";
+import type { ServerRequest } from "../../net/http/types.ts";
 import type { Clock, NodeService } from "../../node/mod.ts";
 import {
+  checkEntrySize,
   CommandCursor,
   decodeRules,
   defaultSpace,
+  type Query,
   QueryCursor,
   readLeaseAnswer,
   writeAs,
-  writeWithin,
   writeRange,
+  writeWithin,
 } from "../../wire/mod.ts";
-import type { Query } from "../../wire/mod.ts";
 import { groupZero } from "../group.ts";
 import {
   badAuthorization,
@@ -35,9 +37,10 @@ import {
   forbidden,
   noUser,
   unknownCertificate,
+  unreadableLease,
   wrongPassword,
 } from "./access_errors.ts";
-import { Caller, type Identity } from "./caller.ts";
+import { Caller, type Credentials, type Identity } from "./caller.ts";
 import type { Need } from "./need.ts";
 
 /** How long a node waits for the newest rules before it refuses by those that it has. Milliseconds. */
@@ -85,6 +88,7 @@ export class Access {
   rightsOf(caller: Caller, space = defaultSpace): Rights | ProaError {
     const { rules } = this;
     if (!rules.enabled) return Rights.all;
+    if (caller.identity.kind === "nobody" && caller.checkedBy !== rules) this.identifyWithoutPassword(caller);
     const { identity, decided } = caller;
     if (identity.kind === "node") return Rights.all;
     if (identity.kind === "nobody") return identity.problem ?? noUser();
@@ -150,8 +154,7 @@ export class Access {
         continue;
       }
       const { keys } = readLeaseAnswer(reader);
-      const key = keys.find((one) => !rights.mayReadKey(one));
-      if (key !== undefined) return forbidden(caller.user ?? "", { kind: "key", access: "read", key: key.slice() });
+      if (keys.some((key) => !rights.mayReadKey(key))) return unreadableLease(caller.user ?? "");
     }
     return null;
   }
@@ -171,6 +174,7 @@ export class Access {
       if (!touchesLeases(command)) writer.bytes(command);
       else if (isElsewhere) writeWithin(writer, known === undefined ? [] : rules.allowedTo(known, space), command);
       else writeAs(writer, user, command);
+      checkEntrySize(writer.length);
     }
     return writer.take();
   }
@@ -194,7 +198,10 @@ export class Access {
     done: (problem: ProaError | null) => void,
   ): void {
     if (problemWith(caller) === null) done(null);
-    else void this.renew(caller).then(() => done(problemWith(caller)));
+    else
+      this.renew(caller)
+        .then(() => done(problemWith(caller)))
+        .catch((error: unknown) => reportInternalError("request", error));
   }
 
   /** The client that sent `request`; the same one each time. */
@@ -220,7 +227,20 @@ export class Access {
     return caller;
   }
 
+  /** Tokens and certificates are checked synchronously on first use, so the request needs no round trip to the leader. */
+  private identifyWithoutPassword(caller: Caller): void {
+    const found = this.readCredentials(caller.credentials);
+    if ("password" in found) return;
+    caller.identity = found;
+    caller.checkedBy = this.rules;
+  }
+
   private async identityOf({ from, credentials }: Caller): Promise<Identity> {
+    const found = this.readCredentials(credentials);
+    return "password" in found ? this.identityOfPassword(found.name, found.password, from) : found;
+  }
+
+  private readCredentials(credentials: Credentials): Identity | { readonly name: string; readonly password: string } {
     const { authorization, commonName } = credentials;
     if (authorization === null) {
       if (commonName === null) return { kind: "nobody", problem: null };
@@ -234,7 +254,7 @@ export class Access {
         const text = Buffer.from(value, "base64").toString("utf8");
         const colon = text.indexOf(":");
         if (colon === -1) return { kind: "nobody", problem: badAuthorization() };
-        return this.identityOfPassword(text.slice(0, colon), text.slice(colon + 1), from);
+        return { name: text.slice(0, colon), password: text.slice(colon + 1) };
       }
       default:
         return { kind: "nobody", problem: badAuthorization() };

@@ -71,3 +71,10 @@ function shownRange({ start, end }: { readonly start: Uint8Array; readonly end: 
     return `the keys that begin with ${shownKey(start)}`;
   return `the keys from ${shownKey(start)} ${end === null || end.length === 0 ? "on" : `to ${shownKey(end)}`}`;
 }
+
+/** Names no key, because the user may not know that the key exists. */
+export function unreadableLease(user: string): ProaError {
+  return new ProaError("FORBIDDEN", `Cannot show the lease: user ${user} lacks the right to read one of its keys`, {
+    hint: "proa lease ls shows leases without their keys",
+  });
+}

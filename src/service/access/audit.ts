@@ -1,29 +1,30 @@
-/** What the audit log says of requests: what was changed or refused, for whom, and how it ended (docs/operating/users.md). */
+/** Writes the audit lines for changes and denials (docs/operating/users.md). */
 import type { AuditFacts, AuditLog } from "../../auth/audit_log.ts";
 import { jsonBytes } from "../../client/keys/key_text.ts";
 import { ByteReader } from "../../lib/byte_reader.ts";
 import type { ProaError } from "../../lib/errors.ts";
 import type { NodeService } from "../../node/mod.ts";
-import { CommandCursor, decodeAs, decodeLease, decodeOnce, decodeTxn, readResult } from "../../wire/mod.ts";
-import { groupZero } from "../group.ts";
+import { CommandCursor, type CommandResult, decodeLease, decodeOnce, decodeTxn, readResult } from "../../wire/mod.ts";
+import { groupZero, spaceOf } from "../group.ts";
 import type { ServiceOutcome, ServiceRequest } from "../request.ts";
+import { eventOfCommand } from "./audit_events.ts";
 import { type Caller, stranger } from "./caller.ts";
 
-/** Keys that one line names; of more it says how many. */
-const keysMax = 100;
+/** The operations in one line. A larger request continues on further lines. */
+const operationsMax = 100;
 
-/** Says that a client changed `what`, or why it did not. What a node forwards is said by the node that was asked. */
+/** Records a change and its outcome. A forwarded call is recorded by the node that received it from the client. */
 export function auditChange(
   audit: AuditLog | null,
   caller: Caller,
   { event, ...facts }: AuditFacts & { readonly event: string },
   problem: ProaError | null = null,
 ): void {
-  if (audit === null || caller.isForwarded || isRefusal(problem)) return; // refusals are told where the request ends
+  if (audit === null || caller.isForwarded || isRefusal(problem)) return; // a denial has its own line
   audit.record(event, { ...whoOf(caller), ...facts, ...outcomeOf(problem) });
 }
 
-/** Says that a request was refused, unless it was for another reason. */
+/** Records `problem` if it is a denial. */
 export function auditRefusal(audit: AuditLog | null, caller: Caller, request: string, problem: ProaError | null): void {
   if (audit === null || problem === null || caller.isForwarded || !isRefusal(problem)) return;
   const facts = { request, reason: problem.message };
@@ -31,37 +32,54 @@ export function auditRefusal(audit: AuditLog | null, caller: Caller, request: st
   else audit.record("refused", { ...whoOf(caller), ...facts });
 }
 
-/** Records the denial or the write that a valid request ended with. */
-export function auditRequest(audit: AuditLog, request: ServiceRequest, space: string, outcome: ServiceOutcome): void {
-  const { caller = stranger, label, kind, body } = request;
-  if (outcome.kind === "failed") auditRefusal(audit, caller, label ?? kind, outcome.error);
-  if (kind === "write" && audit.writes)
-    auditWrite(audit, caller, { space, commands: body }, outcome.kind === "done" ? { results: outcome.body } : outcome);
-}
-
-function auditWrite(
+/** Records how a valid read or write ended: its denial, its administrative commands, and with `writes` its keys. */
+export function auditRequest(
   audit: AuditLog,
-  caller: Caller,
-  { space, commands }: { readonly space: string; readonly commands: Uint8Array },
-  outcome: { readonly results: Uint8Array } | { readonly error: ProaError },
+  node: NodeService,
+  request: ServiceRequest,
+  outcome: ServiceOutcome,
 ): void {
-  if (caller.isForwarded) return;
-  const problem = "error" in outcome ? outcome.error : null;
-  if (isRefusal(problem)) return;
-  const done = operationsOf(commands);
-  if (done.length === 0) return;
-  const more = done.length - keysMax;
-  const first = "results" in outcome ? readResult(new ByteReader(outcome.results)) : null;
-  audit.record("write", {
-    ...whoOf(caller),
-    space,
-    operations: done.slice(0, keysMax),
-    ...(more > 0 && { more }),
-    ...(first === null ? outcomeOf(problem) : { outcome: first.status, revision: first.revision }),
+  const { caller = stranger, kind, label = kind, body, group, isRaw = false } = request;
+  const error = outcome.kind === "failed" ? outcome.error : null;
+  if (isRefusal(error)) return auditRefusal(audit, caller, label, error);
+  if (kind === "read" || caller.isForwarded || !(audit.writes || isRaw)) return;
+  const common = { ...whoOf(caller), space: spaceOf({ node, group }) };
+  let operations: AuditFacts[] = [];
+  let ending: AuditFacts = {};
+  const flush = (): void => {
+    if (operations.length > 0) audit.record("write", { ...common, operations, ...ending });
+    operations = [];
+  };
+  visitCommands(body, outcome.kind === "done" ? outcome.body : null, (command, result) => {
+    const change = isRaw ? eventOfCommand(command, node) : null;
+    if (change === null && !audit.writes) return;
+    const next = result === null ? outcomeOf(error) : { outcome: result.status, revision: result.revision };
+    if (change !== null) return audit.record(change.event, { ...common, ...change, ...next });
+    if (next["outcome"] !== ending["outcome"] || operations.length >= operationsMax) flush();
+    operations.push(...operationsAt(command));
+    ending = next;
   });
+  flush();
 }
 
-/** Says each change of the leader that this node sees; returns what ends that. */
+/** Visits each command with its result, and descends into requests with an id that were applied. */
+function visitCommands(
+  commands: Uint8Array,
+  results: Uint8Array | null,
+  visit: (command: CommandCursor, result: CommandResult | null) => void,
+): void {
+  const reader = new ByteReader(results ?? new Uint8Array(0));
+  for (const command = new CommandCursor(commands); command.next();) {
+    const result = reader.remaining > 0 ? readResult(reader) : null;
+    if (command.kind !== "once") visit(command, result);
+    else
+      visitCommands(decodeOnce(command.body()).commands, result?.body ?? null, (inner, own) =>
+        visit(inner, own ?? result),
+      );
+  }
+}
+
+/** Records each leader change that this node observes. Returns a function that stops recording. */
 export function auditLeaders(audit: AuditLog, node: NodeService): () => void {
   let { leader, term } = node.view(groupZero);
   return node.onChange(() => {
@@ -101,10 +119,7 @@ function operationsAt(cursor: CommandCursor): readonly AuditFacts[] {
       const { start, end } = cursor.rangeView();
       return [{ op: "delete", ...jsonBytes("start", start), ...(end !== null && jsonBytes("end", end)) }];
     }
-    case "once":
-      return operationsOf(decodeOnce(cursor.body()).commands);
-    case "as":
-      return operationsAt(decodeAs(cursor.body()).command);
+
     case "txn": {
       const { then, else: otherwise } = decodeTxn(cursor.body());
       return [{ op: "txn", then: operationsOf(then), else: operationsOf(otherwise) }];

@@ -4,9 +4,8 @@
  */
 import { ProaError } from "../../lib/errors.ts";
 import { type Host, isAddress, isLoopbackName, parseAllowedHost, parseHost } from "../../lib/hosts.ts";
+import type { ServerRequest } from "../../net/http/types.ts";
 import type { Server } from "../../raft/mod.ts";
-import type { RequestHeaders } from "../../protocols/rest/request/exchange.ts";
-import type { ResponseHeaders } from "../../protocols/rest/request/responses.ts";
 
 export interface AdmissionOptions {
   /** Where the service port listens. */
@@ -35,7 +34,7 @@ export class Admission {
   }
 
   /** Throws FORBIDDEN for a request that a page of an unknown site may have made. */
-  check(headers: RequestHeaders): void {
+  check(headers: ServerRequest["headers"]): void {
     const host = headers.get("host");
     if (host !== null && host !== "" && !this.isHostKnown(host)) throw forbidden("host", host);
     this.checkOrigin(headers.get("origin"));
@@ -47,7 +46,7 @@ export class Admission {
   }
 
   /** The headers that let the page of a known `Origin` read the answer, and keep all others from it. */
-  headersFor(headers: RequestHeaders): ResponseHeaders {
+  headersFor(headers: ServerRequest["headers"]): Readonly<Record<string, string>> {
     const origin = headers.get("origin");
     if (origin === null || !this.isOriginKnown(origin)) return guards;
     const known = { ...guards, "access-control-allow-origin": origin, "access-control-expose-headers": "*" };

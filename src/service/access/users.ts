@@ -25,8 +25,6 @@ import { Caller } from "./caller.ts";
 
 /** Longer passwords are no safer, and take a node time. Characters. */
 const passwordLengthMax = 1024;
-/** Names go into files, headers and the certificates of clients. */
-const nameBytesMax = 128;
 
 /** Applies all changes or none. Users may change their own password; everything else needs the role root. */
 export const changeRules = operation<readonly RulesChange[], CommandResult>({
@@ -122,16 +120,6 @@ export async function digestOfPassword(password: string | null): Promise<Uint8Ar
   if (password.length > passwordLengthMax)
     throw invalidRequest("take the password", `it has more than ${passwordLengthMax} characters`);
   return digestOf(password);
-}
-
-/** `name` as that of a new user or role. Throws INVALID_REQUEST for one that no header could carry. */
-export function checkedName(what: "user" | "role", name: string): string {
-  const isSound = /^[^\p{Cc}\s:,]([^\p{Cc}:,]*[^\p{Cc}\s:,])?$/u.test(name) && Buffer.byteLength(name) <= nameBytesMax;
-  if (isSound) return name;
-  throw invalidRequest(
-    `add the ${what} ${JSON.stringify(name.slice(0, nameBytesMax))}`,
-    `a name has 1 to ${nameBytesMax} bytes, no colon, comma or control character, and no blank at its ends`,
-  );
 }
 
 /** Where nodes believe anybody who reaches their replicate port, users would keep nobody out. */

@@ -23,10 +23,18 @@ import type { GroupId, NodeId } from "../../raft/mod.ts";
 import { areOutdated, type RpcRequest, writeChanges } from "../../wire/mod.ts";
 import type { Access } from "../access/access.ts";
 import { stranger } from "../access/caller.ts";
-import { heldError, type HeldReason, readTimeoutError, refusalError, unknownError } from "../errors.ts";
+import {
+  heldError,
+  type HeldReason,
+  readTimeoutError,
+  refusalError,
+  responseTooLargeError,
+  unknownError,
+} from "../errors.ts";
 import type { ServiceLimits } from "../limits.ts";
 import { propose } from "../propose.ts";
 import {
+  deliver,
   failed,
   type OnOutcome,
   type ServiceOutcome,
@@ -264,8 +272,9 @@ export class Router {
   }
 
   /** The request had no effect, so it may be forwarded or held. */
-  private onRefused(pending: Pending, { reason, leader }: Refusal): void {
-    if (!mayWait(pending.request, reason)) this.refuse(pending, reason, leader);
+  private onRefused(pending: Pending, { reason, leader, isTooLarge }: Refusal): void {
+    if (isTooLarge === true) this.fail(pending, responseTooLargeError());
+    else if (!mayWait(pending.request, reason)) this.refuse(pending, reason, leader);
     else if (reason === "notLeader" && leader !== null && leader !== this.options.node.id)
       this.forwardTo(pending, leader);
     else this.hold(pending, { kind: "refused", reason });
@@ -401,7 +410,7 @@ export class Router {
     pending.phase = "ended";
     this.deadlines.delete(pending);
     this.pendingCount--;
-    pending.done(outcome);
+    deliver(pending.done, outcome);
     if (this.pendingCount === 0) this.onDrained?.();
   }
 }

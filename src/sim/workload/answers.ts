@@ -9,6 +9,7 @@ import {
   readGetAnswer,
   readRangeAnswer,
   readResult,
+  readStoredResponse,
   readTxnResult,
   type TxnOperationResult,
 } from "../../wire/mod.ts";
@@ -57,7 +58,7 @@ export function answersTo(commands: readonly Command[], bytes: Uint8Array): read
 export function onceAnswersTo(commands: readonly Command[], bytes: Uint8Array): readonly CommandAnswer[] {
   const { status, body } = readResult(new ByteReader(bytes));
   assert(status === "ok" && body !== undefined, "no run has more requests than a store remembers");
-  return answersTo(commands, body);
+  return answersTo(commands, readStoredResponse(body).results);
 }
 
 function commandAnswer(command: Command, reader: ByteReader): CommandAnswer {

@@ -4,16 +4,16 @@
  */
 import type { Random } from "../../lib/random.ts";
 import type { Consistency } from "../../node/mod.ts";
-import type { RequestId } from "../../wire/mod.ts";
-import { answersTo, answerTo, type CommandAnswer, onceAnswersTo, type ReadAnswer } from "./answers.ts";
-import { askToRead, askToWrite, type Ending } from "./requests.ts";
+import { fingerprintOf, type RequestId } from "../../wire/mod.ts";
+import type { WriteRecord } from "../checks/history.ts";
 import { between, happens, pick, streamOf, waitMs } from "../run/random_draws.ts";
+import type { Host } from "../world/host.ts";
+import { answersTo, answerTo, type CommandAnswer, onceAnswersTo, type ReadAnswer } from "./answers.ts";
 import { type Command, describeCommand, encodeCommands, encodeOnce } from "./commands.ts";
 import { Drafts } from "./drafts.ts";
-import type { WriteRecord } from "../checks/history.ts";
-import type { Host } from "../world/host.ts";
-import type { Site } from "./site.ts";
 import { describeQuery, encodeQuery, type Query } from "./operations.ts";
+import { askToRead, askToWrite, type Ending } from "./requests.ts";
+import type { Site } from "./site.ts";
 import type { ValueId } from "./versions.ts";
 
 /** How the requests of a run ended. */
@@ -114,8 +114,11 @@ class Client {
   /** A write with an id, which is sent again, the same, until it is answered, and sometimes once more after that (rule C1). */
   private writeOnce(commands: readonly Command[]): void {
     const { history } = this.cluster;
-    const id = { born: 0, session: `c${this.number}`, seq: ++this.lastSeq };
     const encoded = encodeCommands(commands);
+    const seq = ++this.lastSeq;
+    // Every other request uses the encoding of feature level 4.
+    const origin = seq % 2 === 0 ? { fingerprint: fingerprintOf(encoded), owner: this.number } : undefined;
+    const id = { born: 0, session: `c${this.number}`, seq, origin };
     const request = { commands: encodeOnce(id, encoded), count: 1 };
     const record = history.beginWrite(commands);
     this.tryOnce({ request, record, id, mayHaveRun: false }, triesMax);

@@ -4,10 +4,10 @@ import { rootRole } from "../../../auth/rules.ts";
 import { utf8Text } from "../../../client/keys/key_text.ts";
 import { ProaError } from "../../../lib/errors.ts";
 import type { ServerResponse } from "../../../net/http/response.ts";
+import { checkedName } from "../../../service/access/policy_limits.ts";
 import { rangeBody, rightBody, rightOf, roleJson, userJson } from "../../../service/access/rules_json.ts";
 import {
   changeRules,
-  checkedName,
   digestOfPassword,
   newestRules,
   readPolicy,

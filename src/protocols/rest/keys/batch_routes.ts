@@ -5,10 +5,11 @@ import { runsOf } from "../../../client/rpc/runs.ts";
 import { ByteWriter } from "../../../lib/byte_writer.ts";
 import { invalidRequestTo, ProaError } from "../../../lib/errors.ts";
 import { isRecord } from "../../../lib/json.ts";
+import { ServerResponse } from "../../../net/http/response.ts";
 import { submit } from "../../../service/call.ts";
 import { jsonOfBody } from "../../../service/request_bodies.ts";
 import type { Exchange, Handler } from "../request/exchange.ts";
-import { jsonResponse } from "../request/responses.ts";
+import { viewHeaders } from "../request/responses.ts";
 import { parseQuery } from "../request/target.ts";
 
 const invalid = invalidRequestTo(
@@ -27,10 +28,18 @@ export const postBatch: Handler = async (exchange) => {
     deadline,
   });
   const operations = operationsOf(body, limits.queriesMax);
-  const results: BatchResult[] = [];
-  for (const run of runsOf(operations)) results.push(...(await runOne(exchange, run)));
-  return jsonResponse(context, { status: 200 }, { results: results.map(resultJson) });
+  const response: BatchResponse = { results: [], bytesLeft: limits.batchResponseBytesMax };
+  for (const run of runsOf(operations)) await runOne(exchange, run, response);
+  const headers = { ...viewHeaders(context), "content-type": "application/json" };
+  return new ServerResponse(`{"results":[${response.results.join(",")}]}\n`, { status: 200, headers });
 };
+
+interface BatchResponse {
+  /** The JSON text of each result. */
+  readonly results: string[];
+  /** Negative once a read has exceeded the limit. Later reads fail without running; writes still run. */
+  bytesLeft: number;
+}
 
 interface Item {
   readonly operation: Operation<BatchResult>;
@@ -59,15 +68,24 @@ function operationsOf(body: Uint8Array, operationsMax: number): readonly Item[] 
   });
 }
 
-async function runOne(exchange: Exchange, run: readonly Item[]): Promise<readonly BatchResult[]> {
+async function runOne(exchange: Exchange, run: readonly Item[], response: BatchResponse): Promise<void> {
   const kind = run[0]?.operation.kind ?? "read";
+  const end = response.results.length + run.length;
   const writer = new ByteWriter();
   for (const { operation } of run) operation.encode(writer);
-  const batch = { kind, consistency: "linearizable", count: run.length, body: writer.take() } as const;
+  const charge = (text: string): string => {
+    if (kind === "write" || (response.bytesLeft -= Buffer.byteLength(text)) >= 0) return text;
+    const reason = `the response to the batch exceeds ${exchange.context.limits.batchResponseBytesMax} bytes`;
+    throw new ProaError("TOO_LARGE", `Cannot get: ${reason}`, { hint: "read the remaining keys in another batch" });
+  };
   try {
-    return await submit(exchange, batch, (answer) => run.map(({ operation }) => operation.decode(answer)));
+    charge("");
+    await submit(exchange, { kind, consistency: "linearizable", count: run.length, body: writer.peek() }, (reader) => {
+      for (const { operation } of run)
+        response.results.push(charge(JSON.stringify(resultJson(operation.decode(reader)))));
+    });
   } catch (error) {
     if (!(error instanceof ProaError)) throw error;
-    return run.map(() => ({ ok: false, error }));
+    while (response.results.length < end) response.results.push(JSON.stringify(resultJson({ ok: false, error })));
   }
 }

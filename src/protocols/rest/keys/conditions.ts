@@ -1,7 +1,7 @@
 /** The conditional headers of HTTP (RFC 9110 §13.1), whose entity tags are the mod revisions of keys. Decides nothing about a write: only the store knows its key. */
-import type { ProaError } from "../../../lib/errors.ts";
-import { invalidRequest } from "../../../lib/errors.ts";
-import type { RequestHeaders } from "../request/exchange.ts";
+import { invalidRequest, type ProaError } from "../../../lib/errors.ts";
+import type { WriteCondition } from "../../../service/keys/conditional_write.ts";
+import type { Exchange, RequestHeaders } from "../request/exchange.ts";
 
 /** The revisions that a header names; `any`: whichever the key has, as long as it exists. */
 type Named = "any" | readonly number[];
@@ -11,15 +11,6 @@ export interface Conditions {
   readonly match: Named | null;
   readonly noneMatch: Named | null;
 }
-
-/** The same, as far as a command can ask it of the store. */
-export type WriteCondition =
-  | { readonly kind: "none" }
-  /** The key has this mod revision; 0: it does not exist. */
-  | { readonly kind: "revision"; readonly revision: number }
-  /** Its mod revision is one of these, or none of them. */
-  | { readonly kind: "among" | "notAmong"; readonly revisions: readonly number[]; readonly mustExist: boolean }
-  | { readonly kind: "never" };
 
 /** Reads the headers; throws INVALID_REQUEST for what is no list of entity tags. */
 export function readConditions(headers: RequestHeaders, action: string): Conditions {
@@ -84,4 +75,9 @@ function invalid(action: string, name: string, text: string): ProaError {
     `${name} is ${shown}, not a mod revision in double quotes`,
     `for example ${name}: "42"; several with commas between them, or * for whichever the key has`,
   );
+}
+
+/** What the conditional headers demand. Throws INVALID_REQUEST. */
+export function conditionOf(exchange: Exchange, action: string): WriteCondition {
+  return writeCondition(readConditions(exchange.request.headers, action));
 }

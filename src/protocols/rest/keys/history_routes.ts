@@ -1,9 +1,8 @@
 /** `GET /v1/history`: the versions of a key that can be read (docs/reference/http.md). */
 import { jsonBytes } from "../../../client/keys/key_text.ts";
-import { ByteWriter } from "../../../lib/byte_writer.ts";
 import { invalidRequest } from "../../../lib/errors.ts";
-import { submit } from "../../../service/call.ts";
-import { type HistoryAnswer, type KeyState, readHistoryAnswer, writeHistory } from "../../../wire/mod.ts";
+import { listVersions } from "../../../service/keys/keys.ts";
+import type { HistoryAnswer, KeyState } from "../../../wire/mod.ts";
 import type { Handler } from "../request/exchange.ts";
 import { jsonResponse } from "../request/responses.ts";
 import { bytesParameter, choiceParameter, integerParameter, parseQuery, revisionParameter } from "../request/target.ts";
@@ -16,15 +15,11 @@ export const getHistory: Handler = async (exchange) => {
   if (key === null) {
     throw invalidRequest("read the history", "no key is given", "?key=K in the query");
   }
-  const writer = new ByteWriter(key.length + 24);
-  writeHistory(writer, {
-    key,
-    below: revisionParameter(query, "below"),
-    limit: integerParameter(query, "limit", limitMax),
-  });
+  const below = revisionParameter(query, "below");
+  const limit = integerParameter(query, "limit", limitMax);
   const consistency = choiceParameter(query, "consistency", ["linearizable", "lease", "stale"]) ?? "linearizable";
-  const page = await submit(exchange, { kind: "read", consistency, count: 1, body: writer.peek() }, (answer, applied) =>
-    historyPage(key, readHistoryAnswer(answer), applied),
+  const page = await listVersions(exchange, { key, below, limit, consistency }, (found, applied) =>
+    historyPage(key, found, applied),
   );
   return jsonResponse(exchange.context, { status: 200 }, page);
 };

@@ -1,21 +1,11 @@
 /** The routes under /v1/kv: one key, or a range of keys, as HTTP has it (docs/reference/http.md). */
-import { ByteWriter } from "../../../lib/byte_writer.ts";
 import { invalidRequest, ProaError } from "../../../lib/errors.ts";
 import { prefixEnd } from "../../../lib/key_order.ts";
 import type { ServerResponse } from "../../../net/http/response.ts";
-import { type Batch, submit } from "../../../service/call.ts";
-import {
-  type CommandResult,
-  type KeyRange,
-  leaseError,
-  readGetAnswer,
-  readGranted,
-  readRangeAnswer,
-  ttlProblem,
-  writeDeleteRange,
-  writeGetAt,
-  writeRange,
-} from "../../../wire/mod.ts";
+import type { Consistency } from "../../../node/mod.ts";
+import { writeKey } from "../../../service/keys/conditional_write.ts";
+import { deleteKeys, listKeys, readKey } from "../../../service/keys/keys.ts";
+import { type CommandResult, type KeyRange, leaseError, readGranted, ttlProblem } from "../../../wire/mod.ts";
 import type { Exchange, Handler } from "../request/exchange.ts";
 import { bytesResponse, emptyResponse, jsonResponse } from "../request/responses.ts";
 import {
@@ -28,11 +18,10 @@ import {
   type Query,
   revisionParameter,
 } from "../request/target.ts";
-import { conditionOf, writeKey } from "./conditional_write.ts";
-import { isNamed, readConditions, tagOfRevision } from "./conditions.ts";
+import { conditionOf, isNamed, readConditions, tagOfRevision } from "./conditions.ts";
 import { rangePage } from "./kv_json.ts";
 import { ttlOfText } from "./lease_routes.ts";
-import { submitCommand } from "./once.ts";
+import { idempotent } from "./once.ts";
 
 /** Where the path of a key begins. */
 export const keyPathPrefix = "/v1/kv/";
@@ -81,13 +70,9 @@ export const deleteInQuery: Handler = (exchange) => {
 
 async function getKey(exchange: Exchange, key: Uint8Array, query: Query): Promise<ServerResponse> {
   const conditions = readConditions(exchange.request.headers, "get");
-  const writer = new ByteWriter(key.length + 16);
+
   const revision = revisionParameter(query, "revision");
-  writeGetAt(writer, { key, revision });
-  const state = await submit(exchange, read(query, writer), (answer) => {
-    const found = readGetAnswer(answer).state;
-    return found === null ? null : { ...found, value: new Uint8Array(found.value) };
-  });
+  const state = await readKey(exchange, { key, revision, consistency: consistencyOf(query) });
   if (state === null) {
     const when = revision === null ? "" : ` at revision ${revision}`;
     throw new ProaError("NOT_FOUND", `Cannot get: there is no such key${when}`, { hint: "proa kv ls lists the keys" });
@@ -114,7 +99,10 @@ async function putKey(exchange: Exchange, key: Uint8Array, query: Query): Promis
   const condition = conditionOf(exchange, "put");
   const bytesMax = context.limits.valueBytesMax;
   const value = await context.bodies.receive(request, { action: "put", what: "the value", bytesMax, deadline });
-  const result = written("put", await writeKey(exchange, { kind: "put", key, value, ...hanging }, condition));
+  const result = written(
+    "put",
+    await writeKey(idempotent(exchange), { kind: "put", key, value, ...hanging }, condition),
+  );
   const revisions = { revision: result.revision, mod_revision: result.modRevision };
   const lease = "ttlMs" in hanging ? { lease: readGranted(result).id } : {};
   return jsonResponse(context, { status: 200 }, { ...revisions, ...lease });
@@ -134,7 +122,10 @@ function hangingOf(query: Query): { readonly lease?: number } | { readonly ttlMs
 
 async function deleteKey(exchange: Exchange, key: Uint8Array): Promise<ServerResponse> {
   const condition = conditionOf(exchange, "delete");
-  const { revision, changed } = written("delete", await writeKey(exchange, { kind: "delete", key }, condition));
+  const { revision, changed } = written(
+    "delete",
+    await writeKey(idempotent(exchange), { kind: "delete", key }, condition),
+  );
   return jsonResponse(exchange.context, { status: 200 }, { revision, deleted: changed });
 }
 
@@ -142,11 +133,14 @@ async function listRange(exchange: Exchange, query: Query): Promise<ServerRespon
   const range = rangeOf(query, "list") ?? { start: new Uint8Array(0), end: null };
   const limit = integerParameter(query, "limit", limitMax);
   const keysOnly = choiceParameter(query, "keys_only", booleans) === "true";
-  const writer = new ByteWriter();
-  writeRange(writer, { ...range, limit, keysOnly, revision: revisionParameter(query, "revision") });
-  const page = await submit(exchange, read(query, writer), (answer, applied) =>
-    rangePage(readRangeAnswer(answer), { applied, keysOnly }),
-  );
+  const wanted = {
+    ...range,
+    limit,
+    keysOnly,
+    revision: revisionParameter(query, "revision"),
+    consistency: consistencyOf(query),
+  };
+  const page = await listKeys(exchange, wanted, (found, applied) => rangePage(found, { applied, keysOnly }));
   return jsonResponse(exchange.context, { status: 200 }, page);
 }
 
@@ -158,15 +152,13 @@ async function deleteRange(exchange: Exchange, query: Query): Promise<ServerResp
   if (exchange.request.headers.has("if-match") || exchange.request.headers.has("if-none-match")) {
     throw invalidRequest("delete", "a range has no revision to match", "leave out If-Match and If-None-Match");
   }
-  const writer = new ByteWriter();
-  writeDeleteRange(writer, range);
-  const { revision, changed } = written("delete", await submitCommand(exchange, writer.peek()));
+
+  const { revision, changed } = written("delete", await deleteKeys(idempotent(exchange), range));
   return jsonResponse(exchange.context, { status: 200 }, { revision, deleted: changed });
 }
 
-function read(query: Query, writer: ByteWriter): Batch {
-  const consistency = choiceParameter(query, "consistency", consistencies) ?? "linearizable";
-  return { kind: "read", consistency, count: 1, body: writer.peek() };
+function consistencyOf(query: Query): Consistency {
+  return choiceParameter(query, "consistency", consistencies) ?? "linearizable";
 }
 
 /** The result of a write that was done; throws the error of one that was not. */

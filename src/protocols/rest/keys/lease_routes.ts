@@ -1,33 +1,26 @@
 /** The routes under /v1/leases (docs/reference/http.md). A lease is a time after which the keys that are attached to it are deleted. */
 import { jsonBytes, percentEncode } from "../../../client/keys/key_text.ts";
-import { ByteWriter } from "../../../lib/byte_writer.ts";
 import { durationMs } from "../../../lib/duration.ts";
 import { invalidRequest, invalidRequestTo } from "../../../lib/errors.ts";
 import { isRecord } from "../../../lib/json.ts";
 import { successor } from "../../../lib/key_order.ts";
 import type { ServerResponse } from "../../../net/http/response.ts";
-import { submit } from "../../../service/call.ts";
+import { changeLease, listLeases, readLease } from "../../../service/keys/leases.ts";
 import { jsonOfBody } from "../../../service/request_bodies.ts";
 import {
   type CommandResult,
   type LeaseAnswer,
   type LeaseCommand,
-  leaseError,
   leaseNotFound,
   type LeasesAnswer,
   leasesPageMax,
   type LeaseView,
   readGranted,
-  readLeaseAnswer,
-  readLeasesAnswer,
-  writeLease,
-  writeLeaseQuery,
-  writeLeasesQuery,
 } from "../../../wire/mod.ts";
 import type { Exchange, Handler } from "../request/exchange.ts";
 import { jsonResponse } from "../request/responses.ts";
 import { bytesParameter, integerParameter, parseQuery } from "../request/target.ts";
-import { submitCommand } from "./once.ts";
+import { idempotent } from "./once.ts";
 
 const invalid = invalidRequestTo(
   "grant a lease",
@@ -53,7 +46,7 @@ export const postLeases: Handler = async (exchange) => {
   parseQuery(target.query, []);
   const wanted = { action: "grant a lease", what: "the body", bytesMax: bodyBytesMax, deadline };
   const command = grantOf(jsonOfBody(await context.bodies.receive(request, wanted), wanted));
-  const result = await run(exchange, "grant a lease", command);
+  const result = await changeLease(idempotent(exchange), "grant a lease", command);
   return granted(exchange, result);
 };
 
@@ -61,14 +54,14 @@ export const postLeases: Handler = async (exchange) => {
 export const postKeepAlive: Handler = async (exchange) => {
   parseQuery(exchange.target.query, []);
   const id = idInPath(exchange);
-  return granted(exchange, await run(exchange, `renew lease ${id}`, { kind: "renew", id }));
+  return granted(exchange, await changeLease(idempotent(exchange), `renew lease ${id}`, { kind: "renew", id }));
 };
 
 /** `DELETE /v1/leases/{id}`. */
 export const deleteLease: Handler = async (exchange) => {
   parseQuery(exchange.target.query, []);
   const id = idInPath(exchange);
-  const { revision, changed } = await run(exchange, `revoke lease ${id}`, { kind: "revoke", id });
+  const { revision, changed } = await changeLease(idempotent(exchange), `revoke lease ${id}`, { kind: "revoke", id });
   return jsonResponse(exchange.context, { status: 200 }, { revision, deleted: changed });
 };
 
@@ -77,9 +70,7 @@ export const getLeases: Handler = async (exchange) => {
   const query = parseQuery(exchange.target.query, ["after", "limit"]);
   const after = integerParameter(query, "after", Number.MAX_SAFE_INTEGER) ?? 0;
   const limit = integerParameter(query, "limit", leasesPageMax) ?? leasesPageMax;
-  const writer = new ByteWriter();
-  writeLeasesQuery(writer, { after, limit });
-  const page = await submit(exchange, read(writer), (answer) => leasesJson(readLeasesAnswer(answer)));
+  const page = leasesJson(await listLeases(exchange, { after, limit }));
   return jsonResponse(exchange.context, { status: 200 }, page);
 };
 
@@ -89,9 +80,7 @@ export const getLease: Handler = async (exchange) => {
   const id = idInPath(exchange);
   const start = bytesParameter(query, "start") ?? new Uint8Array(0);
   const limit = integerParameter(query, "limit", leasesPageMax) ?? leasesPageMax;
-  const writer = new ByteWriter();
-  writeLeaseQuery(writer, { id, limit, start });
-  const page = await submit(exchange, read(writer), (answer) => leaseJson(readLeaseAnswer(answer)));
+  const page = await readLease(exchange, { id, limit, start }, leaseJson);
   if (page === null) throw leaseNotFound(`show lease ${id}`, id);
   return jsonResponse(exchange.context, { status: 200 }, page);
 };
@@ -114,22 +103,9 @@ function grantOf(body: unknown): LeaseCommand {
   return { kind: "grant", id, ttlMs: ttlOfText("grant a lease", ttl) };
 }
 
-async function run(exchange: Exchange, action: string, command: LeaseCommand): Promise<CommandResult> {
-  const writer = new ByteWriter();
-  writeLease(writer, command);
-  const result = await submitCommand(exchange, writer.peek());
-  const error = leaseError(action, result);
-  if (error !== null) throw error;
-  return result;
-}
-
 function granted({ context }: Exchange, result: CommandResult): ServerResponse {
   const { id, ttlMs } = readGranted(result);
   return jsonResponse(context, { status: 200 }, { id, ttl_ms: ttlMs, revision: result.revision });
-}
-
-function read(writer: ByteWriter): Parameters<typeof submit>[1] {
-  return { kind: "read", consistency: "linearizable", count: 1, body: writer.peek() };
 }
 
 function idInPath({ target }: Exchange): number {

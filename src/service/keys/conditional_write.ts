@@ -1,9 +1,8 @@
-/** Writes of one key under any condition that HTTP knows: as a command with a condition where that is enough, else as a transaction. */
-import { assert } from "../../../lib/assert.ts";
-import { ByteReader } from "../../../lib/byte_reader.ts";
-import { ByteWriter } from "../../../lib/byte_writer.ts";
-import type { ProaError } from "../../../lib/errors.ts";
-import { invalidRequest } from "../../../lib/errors.ts";
+/** Puts or deletes one key under a condition on its revision, as a single command if possible and else as a transaction. */
+import { assert } from "../../lib/assert.ts";
+import { ByteReader } from "../../lib/byte_reader.ts";
+import { ByteWriter } from "../../lib/byte_writer.ts";
+import { invalidRequest, type ProaError } from "../../lib/errors.ts";
 import {
   type CommandResult,
   type Comparison,
@@ -15,10 +14,18 @@ import {
   writePut,
   writeTxn,
   writeTxnQuery,
-} from "../../../wire/mod.ts";
-import type { Exchange } from "../request/exchange.ts";
-import { readConditions, type WriteCondition, writeCondition } from "./conditions.ts";
-import { submitCommand } from "./once.ts";
+} from "../../wire/mod.ts";
+import type { Call } from "../call.ts";
+import { submitCommand } from "./command.ts";
+
+/** What must hold for the key. */
+export type WriteCondition =
+  | { readonly kind: "none" }
+  /** The key has this mod revision; 0: it does not exist. */
+  | { readonly kind: "revision"; readonly revision: number }
+  /** Its mod revision is one of these, or none of them. */
+  | { readonly kind: "among" | "notAmong"; readonly revisions: readonly number[]; readonly mustExist: boolean }
+  | { readonly kind: "never" };
 
 /** A put, with the lease of its key, or a delete. */
 export type KeyWrite =
@@ -31,17 +38,12 @@ export type KeyWrite =
     }
   | { readonly kind: "delete"; readonly key: Uint8Array };
 
-/** What the conditional headers demand. Throws INVALID_REQUEST. */
-export function conditionOf(exchange: Exchange, action: string): WriteCondition {
-  return writeCondition(readConditions(exchange.request.headers, action));
-}
-
 /** The result of the command, whose status is `preconditionFailed` where the condition did not hold. */
-export async function writeKey(exchange: Exchange, write: KeyWrite, condition: WriteCondition): Promise<CommandResult> {
+export async function writeKey(call: Call, write: KeyWrite, condition: WriteCondition): Promise<CommandResult> {
   const writer = new ByteWriter(write.key.length + 64 + ("value" in write ? write.value.length : 0));
   if (condition.kind === "none" || condition.kind === "revision") {
     append(writer, write, condition.kind === "none" ? null : condition.revision);
-    return submitCommand(exchange, writer.peek());
+    return submitCommand(call, writer.peek());
   }
   const { compare, writesIf } = comparisonsOf(write.key, condition);
   if (compare.length > txnOperationsMax || isTimed(write)) throw tooMuch(write.kind);
@@ -52,7 +54,7 @@ export async function writeKey(exchange: Exchange, write: KeyWrite, condition: W
     then: branches["true"] ?? new Uint8Array(0),
     else: branches["false"] ?? new Uint8Array(0),
   });
-  return resultOf(await submitCommand(exchange, writer.peek()), writesIf);
+  return resultOf(await submitCommand(call, writer.peek()), writesIf);
 }
 
 function isTimed(write: KeyWrite): boolean {

@@ -1,0 +1,47 @@
+/** The limits on changes to users and roles. They also apply to clients that encode such a change themselves. */
+import { isStandardDigest } from "../../auth/passwords.ts";
+import { boundProblem, decodeRules, refuse, type Refused, refused, type RulesChange } from "../../wire/mod.ts";
+
+const nameBytesMax = 128;
+const tokenSecretBytesMin = 16;
+
+/** Why the changes in the body of a `rules` command are invalid; null if they are valid. */
+export function checkRules(body: Uint8Array): Refused | null {
+  for (const change of decodeRules(body)) {
+    const problem = checkChange(change);
+    if (problem !== null) return problem;
+  }
+  return null;
+}
+
+/** Returns `name` if a new user or role may have it. Throws INVALID_REQUEST otherwise. */
+export function checkedName(what: "user" | "role", name: string): string {
+  refuse(checkName(what, name));
+  return name;
+}
+
+function checkChange(change: RulesChange): Refused | null {
+  if (change.kind === "addRole") return checkName("role", change.name);
+  if (change.kind === "addUser") return checkName("user", change.name) ?? checkDigest(change.secret);
+  if (change.kind === "setPassword") return checkDigest(change.secret);
+  if (change.kind === "enable" && change.secret.length < tokenSecretBytesMin)
+    return refused(
+      "INVALID_REQUEST",
+      `Cannot enable users: the token secret has fewer than ${tokenSecretBytesMin} bytes`,
+    );
+  if (change.kind !== "allow") return null;
+  const { start, end } = change.right;
+  return boundProblem("grant", "start", start.length) ?? boundProblem("grant", "end", end?.length ?? 0);
+}
+
+/** Names appear in files, in headers and in client certificates. */
+function checkName(what: "user" | "role", name: string): Refused | null {
+  if (name !== "" && Buffer.byteLength(name) <= nameBytesMax && !/[\p{Cc}:,]|^\s|\s$/u.test(name)) return null;
+  const rule = `a name has 1 to ${nameBytesMax} bytes, no colon, comma or control character, and no blank at its ends`;
+  return refused("INVALID_REQUEST", `Cannot add the ${what} ${JSON.stringify(name.slice(0, nameBytesMax))}: ${rule}`);
+}
+
+function checkDigest(digest: Uint8Array): Refused | null {
+  if (digest.length === 0 || isStandardDigest(digest)) return null;
+  return refused("INVALID_REQUEST", "Cannot set the password: its digest does not use the scrypt parameters of proa");
+}

@@ -1,0 +1,94 @@
+/** The operations on keys. Each `encode` callback gets views of the response, and must copy the bytes that it keeps. */
+import { ByteWriter } from "../../lib/byte_writer.ts";
+import type { Consistency } from "../../node/mod.ts";
+import type { Index } from "../../raft/mod.ts";
+import {
+  type CommandResult,
+  type GetQuery,
+  type HistoryAnswer,
+  type HistoryQuery,
+  type KeyRange,
+  type KeyState,
+  leaseError,
+  type RangeAnswer,
+  type RangeQuery,
+  readGetAnswer,
+  readHistoryAnswer,
+  readRangeAnswer,
+  type Txn,
+  writeDeleteRange,
+  writeGetAt,
+  writeHistory,
+  writeRange,
+  writeTxn,
+} from "../../wire/mod.ts";
+import { type Call, query } from "../call.ts";
+import { reusedError } from "../errors.ts";
+import { submitCommand } from "./command.ts";
+
+type Read<Q> = Omit<Q, "kind"> & { readonly consistency: Consistency };
+
+/** A copy of the state of a key; null if the key does not exist. */
+export function readKey(
+  call: Call,
+  get: Read<GetQuery>,
+): Promise<(KeyState & { readonly value: Uint8Array<ArrayBuffer> }) | null> {
+  return query(
+    call,
+    get.consistency,
+    (writer) => writeGetAt(writer, get),
+    (response) => {
+      const { state } = readGetAnswer(response);
+      return state === null ? null : { ...state, value: new Uint8Array(state.value) };
+    },
+  );
+}
+
+/** Reads one page of a range. */
+export function listKeys<T>(
+  call: Call,
+  range: Read<RangeQuery>,
+  encode: (page: RangeAnswer, applied: Index) => T,
+): Promise<T> {
+  return query(
+    call,
+    range.consistency,
+    (writer) => writeRange(writer, range),
+    (response, applied) => encode(readRangeAnswer(response), applied),
+  );
+}
+
+/** Reads one page of the versions of a key, newest first. */
+export function listVersions<T>(
+  call: Call,
+  history: Read<HistoryQuery>,
+  encode: (page: HistoryAnswer, applied: Index) => T,
+): Promise<T> {
+  return query(
+    call,
+    history.consistency,
+    (writer) => writeHistory(writer, history),
+    (response, applied) => encode(readHistoryAnswer(response), applied),
+  );
+}
+
+export function deleteKeys(call: Call, range: KeyRange): Promise<CommandResult> {
+  const writer = new ByteWriter();
+  writeDeleteRange(writer, range);
+  return submitCommand(call, writer.peek());
+}
+
+/** Resolves with the revision and the encoded results of the branch that ran. */
+export async function runTransaction(
+  call: Call,
+  txn: Txn,
+): Promise<{ readonly revision: number; readonly body: Uint8Array }> {
+  const writer = new ByteWriter();
+  writeTxn(writer, txn);
+  const result = await submitCommand(call, writer.peek());
+  const error = leaseError("run the transaction", result);
+  if (error !== null) throw error;
+  // A client-supplied fingerprint can match the stored response to a request that was no transaction.
+  if (result.body === undefined) throw reusedError();
+  return { revision: result.revision, body: result.body };
+}

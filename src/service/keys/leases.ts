@@ -1,0 +1,50 @@
+/** The operations on leases. Each `encode` callback gets views of the response, and must copy the bytes that it keeps. */
+import { ByteWriter } from "../../lib/byte_writer.ts";
+import {
+  type CommandResult,
+  type LeaseAnswer,
+  type LeaseCommand,
+  leaseError,
+  type LeasesAnswer,
+  readLeaseAnswer,
+  readLeasesAnswer,
+  writeLease,
+  writeLeaseQuery,
+  writeLeasesQuery,
+} from "../../wire/mod.ts";
+import { type Call, query } from "../call.ts";
+import { submitCommand } from "./command.ts";
+
+/** Grants, renews or revokes a lease. `action` completes "Cannot …" in error messages. */
+export async function changeLease(call: Call, action: string, command: LeaseCommand): Promise<CommandResult> {
+  const writer = new ByteWriter();
+  writeLease(writer, command);
+  const result = await submitCommand(call, writer.peek());
+  const error = leaseError(action, result);
+  if (error !== null) throw error;
+  return result;
+}
+
+/** Reads a lease with one page of its keys. */
+export function readLease<T>(
+  call: Call,
+  lease: Parameters<typeof writeLeaseQuery>[1],
+  encode: (page: LeaseAnswer) => T,
+): Promise<T> {
+  return query(
+    call,
+    "linearizable",
+    (writer) => writeLeaseQuery(writer, lease),
+    (response) => encode(readLeaseAnswer(response)),
+  );
+}
+
+/** Reads one page of the leases, in the order in which they were granted. */
+export function listLeases(call: Call, page: Parameters<typeof writeLeasesQuery>[1]): Promise<LeasesAnswer> {
+  return query(
+    call,
+    "linearizable",
+    (writer) => writeLeasesQuery(writer, page),
+    (response) => readLeasesAnswer(response),
+  );
+}
