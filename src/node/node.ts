@@ -61,6 +61,9 @@ export class Node implements NodeService {
   } = { membership: null, given: [], servers: [] };
   private readonly listeners = new Set<(group: GroupId) => void>();
   private readonly syncs = new Durations();
+  private readonly relocated = new Map<NodeId, Server>();
+  /** The cluster-wide state that listeners were last notified of. */
+  private announced: { readonly rules: Rules; readonly records: Records; readonly level: number } | null = null;
   private stopped = false;
 
   /** Loads the logs and takes part from the next turn on. Throws what storage throws when its data cannot be trusted. */
@@ -78,6 +81,7 @@ export class Node implements NodeService {
       joining: (messages, now) => this.pulses.joining(messages, now),
       onTurned: (groups) => {
         this.groups.follow();
+        this.announceClusterState();
         if (!this.hasSpaces) return;
         this.keeper.onTurned(groups);
         this.reconciler.onTurned(groups);
@@ -142,8 +146,18 @@ export class Node implements NodeService {
     const { given } = this.addresses;
     const isSame = servers.length === given.length && servers.every((server, at) => server === given[at]);
     if (membership !== this.addresses.membership || !isSame)
-      this.addresses = { membership, given: [...servers], servers: addressBook(membership, servers) };
+      this.addresses = {
+        membership,
+        given: [...servers],
+        servers: addressBook(membership, [...servers, ...this.relocated.values()]),
+      };
     return this.addresses.servers;
+  }
+
+  relocate(server: Server): void {
+    this.relocated.set(server.id, server);
+    this.addresses = { ...this.addresses, membership: null };
+    this.notify(groupZero);
   }
 
   view(group: GroupId): GroupView {
@@ -322,6 +336,12 @@ export class Node implements NodeService {
     return () => void revisionListeners.delete(listener);
   }
 
+  beforeCompaction(group: GroupId, listener: (revision: number) => void): () => void {
+    const { compactionListeners } = this.groupOf(group).machine;
+    compactionListeners.add(listener);
+    return () => void compactionListeners.delete(listener);
+  }
+
   onPage(group: GroupId, listener: (revision: number) => void): () => void {
     const { pageListeners } = this.groupOf(group).machine;
     pageListeners.add(listener);
@@ -377,6 +397,14 @@ export class Node implements NodeService {
 
   private groupOf(group: GroupId): Group<StoreMachine> {
     return this.groups.of(group).group;
+  }
+
+  private announceClusterState(): void {
+    const { rules, records, level } = this.groups.zero.group.machine.store;
+    const { announced } = this;
+    if (announced?.rules === rules && announced.records === records && announced.level === level) return;
+    this.announced = { rules, records, level };
+    if (announced !== null || level > 0) this.notify(groupZero);
   }
 
   private notify(group: GroupId): void {

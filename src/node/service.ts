@@ -78,15 +78,19 @@ export interface NodeService {
   openImage(group: GroupId): OpenImage | null;
   /**
    * Calls `listener` after each change of leader, term, readiness or configuration in a group, and when this node begins or
-   * ceases to host it; returns how to stop that.
+   * ceases to host it. Changes of the access policy, cluster records and feature level count for group 0; returns how to stop that.
    */
   onChange(listener: (group: GroupId) => void): () => void;
   /** Calls `listener` after each turn in which the store of `group` got newer; returns how to stop that. */
   onRevision(group: GroupId, listener: () => void): () => void;
+  /** Calls `listener` just before the history is compacted to a revision. Returns a function that removes it. */
+  beforeCompaction(group: GroupId, listener: (revision: number) => void): () => void;
   /** Calls `listener` for each page of a listing that this node answered and others follow, with their revision; returns how to stop that. */
   onPage(group: GroupId, listener: (revision: number) => void): () => void;
   /** Where the nodes of the cluster listen, as its configuration and this node's own start say. */
   readonly servers: readonly Server[];
+  /** Overrides the addresses of another member until this node stops. */
+  relocate(server: Server): void;
 }
 
 /** A state, and where in the log it stands. */

@@ -1,24 +1,19 @@
 /**
- * Clients that wait for changes. The node keeps no queue for any of them: a client names its position, gets the next part of
- * the history from there, and asks again when it has read that. A slow client only lags.
+ * Long polls for changes. The node keeps no queue per client: a client names its position, receives the next part of the
+ * history, and polls again. A poll that has nothing to return waits on the change feed until a change matches it.
  */
 import { ByteWriter } from "../../lib/byte_writer.ts";
 import { Deadlines } from "../../lib/deadlines.ts";
 import { ProaError } from "../../lib/errors.ts";
-import type { Clock, NodeService, RefusalReason } from "../../node/mod.ts";
+import type { Clock, NodeService, ReadOutcome, RefusalReason } from "../../node/mod.ts";
 import type { GroupId } from "../../raft/mod.ts";
-import {
-  type ChangesPlace,
-  type ChangesQuery,
-  type ChangesSummary,
-  readChangesSummary,
-  writeChanges,
-} from "../../wire/mod.ts";
+import { type ChangesQuery, type ChangesSummary, readChangesSummary, writeChanges } from "../../wire/mod.ts";
 import type { Access } from "../access/access.ts";
 import type { Caller } from "../access/caller.ts";
 import { refusalError } from "../errors.ts";
 import { nodeTimeoutMs, type ServiceLimits } from "../limits.ts";
 import type { ServiceOutcome } from "../request.ts";
+import { ChangeFeed, type Subscriber } from "./change_feed.ts";
 
 export interface WatchesOptions {
   readonly node: NodeService;
@@ -33,7 +28,8 @@ export interface WatchesOptions {
 /** How many waiting clients are served before the event loop may turn to something else. */
 const wokenAtOnceMax = 32;
 
-interface Waiting {
+interface Waiting extends Subscriber {
+  readonly caller: Caller;
   query: ChangesQuery;
   readonly deadline: number;
   readonly done: (outcome: ServiceOutcome) => void;
@@ -43,10 +39,10 @@ export class Watches {
   private readonly options: WatchesOptions;
   private readonly deadlines: Deadlines<Waiting>;
   private readonly stopListening: () => void;
-  private readonly writer = new ByteWriter();
+  private readonly feed: ChangeFeed;
   /** All waiting clients. */
   private readonly waiting = new Set<Waiting>();
-  /** Those of them that have not been served since the newest revision. */
+  /** The polls that must read the history. All others are subscribed to the feed or are being read. */
   private readonly woken = new Set<Waiting>();
   private wakeDeferred = false;
   /** Why nobody can wait here any more; null while they can. */
@@ -58,22 +54,38 @@ export class Watches {
     this.deadlines = new Deadlines(clock, (waiting) => {
       this.read(waiting, true);
     });
-    const stopRevisions = node.onRevision(group, () => {
-      for (const waiting of this.waiting) this.woken.add(waiting); // after those whose turn has not come yet
-      this.deferWake();
+    this.feed = new ChangeFeed(clock, {
+      hasChangesAfter: (revision) => node.hosts(group) && node.view(group).revision > revision,
+      read: (query, done) => this.query(query, (outcome) => done(outcome.kind === "answered" ? outcome.answers : null)),
     });
+    const stopRevisions = node.onRevision(group, () => this.feed.schedule());
+    const stopCompactions = node.beforeCompaction(group, (revision) => {
+      this.feed.drainTo(revision);
+      for (const waiting of [...this.woken]) if (waiting.query.from.revision <= revision) this.read(waiting, false);
+    });
+    let { rules } = options.access;
     const stopChanges = node.onChange((changed) => {
       if (changed === group && this.isRemoved) this.endAll(this.error("removed"));
+      if (rules !== options.access.rules) this.endDenied();
+      ({ rules } = options.access);
     });
     this.stopListening = () => {
       stopRevisions();
+      stopCompactions();
       stopChanges();
     };
   }
 
-  /** How many clients wait. */
+  /** The number of waiting polls and of other subscribers to the feed. */
   get count(): number {
-    return this.waiting.size;
+    return this.woken.size + this.feed.size;
+  }
+
+  /** Throws a {@link ProaError} if this node receives no more changes. */
+  openFeed(): ChangeFeed {
+    if (this.ending !== null) throw this.ending;
+    if (this.isRemoved) throw this.error("removed");
+    return this.feed;
   }
 
   /**
@@ -90,7 +102,15 @@ export class Watches {
       const problem = outcome.kind === "done" ? access.problemWithQuery(caller, query, space) : null;
       done(problem === null ? outcome : { kind: "failed", error: problem });
     };
-    const waiting: Waiting = { query, done: answer, deadline: clock.now() + nodeTimeoutMs(timeoutMs) };
+    const waiting: Waiting = {
+      query,
+      done: answer,
+      deadline: clock.now() + nodeTimeoutMs(timeoutMs),
+      caller,
+      range: query,
+      onChanges: () => this.wake(waiting, this.feed.unsubscribe(waiting)),
+      onDropped: (from) => this.wake(waiting, from),
+    };
     if (this.ending !== null) done({ kind: "failed", error: this.ending });
     else if (this.isRemoved) done({ kind: "failed", error: this.error("removed") });
     else if (this.waiting.size >= limits.watchersMax) done({ kind: "failed", error: tooMany(limits.watchersMax) });
@@ -113,6 +133,15 @@ export class Watches {
 
   private endAll(error: ProaError): void {
     for (const waiting of [...this.waiting]) if (this.remove(waiting)) waiting.done({ kind: "failed", error });
+    this.feed.dropAll();
+  }
+
+  private endDenied(): void {
+    const { access, space } = this.options;
+    for (const waiting of [...this.waiting]) {
+      const error = access.problemWithQuery(waiting.caller, waiting.query, space);
+      if (error !== null) this.end(waiting, { kind: "failed", error });
+    }
   }
 
   /** Whether nothing new will ever be seen here. */
@@ -124,6 +153,12 @@ export class Watches {
   private error(reason: RefusalReason): ProaError {
     const { node, group } = this.options;
     return refusalError("read", { reason, leader: node.hosts(group) ? node.view(group).leader : null }, node);
+  }
+
+  private wake(waiting: Waiting, from: number | null): void {
+    advance(waiting, from);
+    this.woken.add(waiting);
+    this.deferWake();
   }
 
   private deferWake(): void {
@@ -140,12 +175,10 @@ export class Watches {
 
   /** Answers `waiting` if there is something, or if this is its `last` chance; else remembers how far it is. */
   private read(waiting: Waiting, last: boolean): void {
-    const { writer } = this;
-    const { node, group } = this.options;
-    writer.reset();
-    writeChanges(writer, waiting.query);
-    const request = { queries: writer.peek(), count: 1, consistency: "stale" } as const;
-    node.read(group, request, (outcome) => {
+    this.woken.delete(waiting);
+    advance(waiting, this.feed.unsubscribe(waiting));
+    this.query(waiting.query, (outcome) => {
+      if (!this.waiting.has(waiting)) return;
       if (outcome.kind !== "answered") {
         this.end(waiting, { kind: "failed", error: this.error(outcome.reason) });
         return;
@@ -158,11 +191,17 @@ export class Watches {
     });
   }
 
+  private query(query: ChangesQuery, done: (outcome: ReadOutcome) => void): void {
+    const writer = new ByteWriter(64);
+    writeChanges(writer, query);
+    this.options.node.read(this.options.group, { queries: writer.peek(), count: 1, consistency: "stale" }, done);
+  }
+
   private goOn(waiting: Waiting, { next, revision }: ChangesSummary): void {
     waiting.query = { ...waiting.query, from: next };
-    if (isPastEnd(next, revision)) return; // everything was read
-    this.woken.add(waiting);
-    this.deferWake();
+    const isSynced =
+      next.revision > revision && this.feed.subscribe(waiting, { from: next.revision, storeRevision: revision });
+    if (!isSynced) this.wake(waiting, null);
   }
 
   private end(waiting: Waiting, outcome: ServiceOutcome): void {
@@ -172,14 +211,15 @@ export class Watches {
 
   private remove(waiting: Waiting): boolean {
     this.deadlines.delete(waiting);
+    this.feed.unsubscribe(waiting);
     this.woken.delete(waiting);
     return this.waiting.delete(waiting);
   }
 }
 
-/** Whether `place` lies after everything that a store at `revision` has. */
-function isPastEnd(place: ChangesPlace, revision: number): boolean {
-  return place.revision > revision;
+/** Skips the revisions in which the feed found nothing for the poll. */
+function advance(waiting: Waiting, revision: number | null): void {
+  if (revision !== null) waiting.query = { ...waiting.query, from: { revision, skip: 0 } };
 }
 
 function summaryOf(answer: Uint8Array): ChangesSummary | ProaError {

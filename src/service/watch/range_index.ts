@@ -1,0 +1,99 @@
+/** Finds the items whose key range contains a key, in logarithmic time per matching range. */
+import { type KeyRange, keyText } from "../../wire/mod.ts";
+
+/** Sorts after every key, because the text of a key has one code unit per byte. */
+const unbounded = "\u0100";
+
+interface Bounds {
+  readonly start: string;
+  readonly end: string;
+}
+
+/** A node of an interval tree, which is balanced as a treap. Items with equal ranges share a node. */
+interface Interval<Item> extends Bounds {
+  readonly items: Set<Item>;
+  readonly priority: number;
+  left: Tree<Item>;
+  right: Tree<Item>;
+  /** The greatest end in this subtree. */
+  reach: string;
+}
+
+type Tree<Item> = Interval<Item> | null;
+
+export class RangeIndex<Item> {
+  private root: Tree<Item> = null;
+
+  add(range: KeyRange, item: Item): void {
+    this.root = insert(this.root, boundsOf(range), item);
+  }
+
+  delete(range: KeyRange, item: Item): void {
+    this.root = remove(this.root, boundsOf(range), item);
+  }
+
+  /** `visit` must not change the index. */
+  match(key: Uint8Array, visit: (item: Item) => void): void {
+    search(this.root, keyText(key), visit);
+  }
+}
+
+function boundsOf({ start, end }: KeyRange): Bounds {
+  return { start: keyText(start), end: end === null || end.length === 0 ? unbounded : keyText(end) };
+}
+
+function search<Item>(tree: Tree<Item>, key: string, visit: (item: Item) => void): void {
+  for (let node = tree; node !== null && key < node.reach; node = node.right) {
+    search(node.left, key, visit);
+    if (key < node.start) return;
+    if (key < node.end) for (const item of node.items) visit(item);
+  }
+}
+
+/** The subtree of `node` in which `bounds` belong; null if they are the node's own. */
+function sideOf(node: Bounds, { start, end }: Bounds): "left" | "right" | null {
+  if (start !== node.start) return start < node.start ? "left" : "right";
+  return end === node.end ? null : end < node.end ? "left" : "right";
+}
+
+function insert<Item>(node: Tree<Item>, bounds: Bounds, item: Item): Interval<Item> {
+  const { start, end } = bounds;
+  if (node === null)
+    return { start, end, items: new Set([item]), priority: Math.random(), left: null, right: null, reach: end };
+  const side = sideOf(node, bounds);
+  if (side === null) {
+    node.items.add(item);
+    return node;
+  }
+  const child = (node[side] = insert(node[side], bounds, item));
+  if (child.priority <= node.priority) return updateReach(node);
+  const opposite = side === "left" ? "right" : "left";
+  node[side] = child[opposite];
+  child[opposite] = updateReach(node);
+  return updateReach(child);
+}
+
+function remove<Item>(node: Tree<Item>, bounds: Bounds, item: Item): Tree<Item> {
+  if (node === null) return null;
+  const side = sideOf(node, bounds);
+  if (side === null) node.items.delete(item);
+  else node[side] = remove(node[side], bounds, item);
+  return node.items.size === 0 ? merge(node.left, node.right) : updateReach(node);
+}
+
+function merge<Item>(left: Tree<Item>, right: Tree<Item>): Tree<Item> {
+  if (left === null || right === null) return left ?? right;
+  if (left.priority > right.priority) {
+    left.right = merge(left.right, right);
+    return updateReach(left);
+  }
+  right.left = merge(left, right.left);
+  return updateReach(right);
+}
+
+function updateReach<Item>(node: Interval<Item>): Interval<Item> {
+  const { left, right } = node;
+  node.reach = left !== null && left.reach > node.end ? left.reach : node.end;
+  if (right !== null && right.reach > node.reach) node.reach = right.reach;
+  return node;
+}
