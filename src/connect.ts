@@ -2,8 +2,12 @@
  * The client of a cluster, alone: what `proa/client` is in the npm package, for programs that are bundled. Loads nothing of
  * a node, and runs on Bun, Deno and every Node.js since 20.
  */
+import process from "node:process";
 import { Client } from "./client/client.ts";
 import type { ConnectOptions } from "./client/calls.ts";
+import { type EnvironmentOptions, optionsFromEnvironment } from "./client/environment.ts";
+import { demoServices } from "./local/demo_services.ts";
+import { demoDirectory, demoTlsPaths } from "./local/paths.ts";
 import { systemClock } from "./runtime/system_clock.ts";
 
 export type {
@@ -39,6 +43,10 @@ export { NotAppliedError, UnknownOutcomeError } from "./client/outcomes.ts";
 export type { Selection } from "./client/keys/selection.ts";
 export type { Txn, TxnCondition, TxnOutcome, TxnStep, TxnStepResult } from "./client/keys/txn.ts";
 export type { WatchedRevision, WatchEvent } from "./client/watch/watch.ts";
+export type { EnvironmentOptions } from "./client/environment.ts";
+export type { Election, Leader } from "./client/leases/election.ts";
+export { ValidationError, type Schema } from "./client/views/codec.ts";
+export type { Entry, FollowOptions, Update, View } from "./client/views/view.ts";
 export type { GrantedLease } from "./wire/mod.ts";
 export { ProaError, type Applied, type ErrorCode } from "./lib/errors.ts";
 
@@ -48,4 +56,16 @@ export { ProaError, type Applied, type ErrorCode } from "./lib/errors.ts";
  */
 export function connect(options: ConnectOptions = {}): Client {
   return new Client(options, systemClock);
+}
+
+/**
+ * Connects to the cluster that the `proa` command would use. The order of precedence is `options`, the PROA_ variables,
+ * the saved context, a running demo, and the default ports.
+ */
+export function connectFromEnv({ env = process.env, ...given }: EnvironmentOptions = {}): Client {
+  const options = optionsFromEnvironment(given, env);
+  const demo = options.endpoints === undefined ? demoServices(env) : null;
+  if (demo === null) return connect(options);
+  const cert = demo.isSecure ? demoTlsPaths(demoDirectory(env) ?? "").cert : null;
+  return connect({ ...(cert !== null && { tls: { cert } }), ...options, endpoints: demo.endpoints });
 }

@@ -1,9 +1,8 @@
 /** Which endpoints a command talks to: the ones it was given, else those of this user's running demo, else the usual ports. */
-import { readFileSync } from "node:fs";
-import { defaultEndpoints, isEndpoint, isNamedSecure } from "../../src/client/endpoints.ts";
+import { defaultEndpoints } from "../../src/client/endpoints.ts";
 import { ProaError } from "../../src/lib/errors.ts";
 import { quoteLine } from "../../src/lib/shell_quote.ts";
-import { demoEndpointsFile } from "../../src/local/paths.ts";
+import { demoServices } from "../../src/local/demo_services.ts";
 import type { Context, Environment } from "../context.ts";
 
 /** The endpoints of this command, at least one. */
@@ -42,27 +41,4 @@ export function withVariableNamed(error: unknown, env: Environment, context?: st
   });
 }
 
-export interface DemoServices {
-  readonly endpoints: readonly string[];
-  readonly isSecure: boolean;
-}
-
-/** What a running demo has written down; null when none runs, or when its file is not what a demo writes. */
-export function demoServices(env: Environment): DemoServices | null {
-  const path = demoEndpointsFile(env);
-  if (path === null) return null;
-  const lines = readIfPresent(path)
-    .split("\n")
-    .filter((line) => line !== "");
-  const endpoints = lines.map(withoutScheme);
-  const isWhole = endpoints.length > 0 && endpoints.every(isEndpoint);
-  return isWhole ? { endpoints, isSecure: isNamedSecure(lines[0] ?? "") === true } : null;
-}
-
-function readIfPresent(path: string): string {
-  try {
-    return readFileSync(path, "utf8");
-  } catch {
-    return ""; // absent or unreadable: no demo of ours
-  }
-}
+export { demoServices };

@@ -8,8 +8,8 @@ import type { ProaError } from "../../src/lib/errors.ts";
 import { parseJson } from "../../src/lib/json.ts";
 import { sleep } from "../../src/lib/sleep.ts";
 
-/** How long a node may take to answer. Milliseconds. */
-const patienceMs = 2000;
+/** How long a node may take to respond, unless half of --timeout is longer. */
+const patienceMsMin = 2000;
 /** How long to wait before a node that was lost is asked again. Milliseconds. */
 const retryMs = 300;
 
@@ -62,6 +62,7 @@ export class NodeEvents {
   }
 
   private async read(query: string): Promise<EventsEnd> {
+    const patienceMs = Math.max(patienceMsMin, (this.context.globals.timeoutMs ?? 0) / 2);
     const client = clientOf(this.context, { endpoints: [this.endpoint], deadline: performance.now() + patienceMs });
     const headers = this.seen === null ? {} : { "last-event-id": this.seen };
     let last: ProaError | null = null;

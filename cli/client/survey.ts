@@ -5,6 +5,7 @@ import { parseNodeReport } from "../../src/client/node_status.ts";
 import type { NodeReport } from "../../src/client/node_status.ts";
 import { parseServerError } from "../../src/client/http/server_error.ts";
 import type { ProaError } from "../../src/lib/errors.ts";
+import type { Exchange } from "../../src/client/http/exchange.ts";
 
 /** How long a node may take to say how it is, in milliseconds: it never waits for others to answer this. */
 const patienceMs = 1000;
@@ -52,12 +53,11 @@ export interface Reply {
 }
 
 /** What the node at each endpoint says, without a look at the others. */
-export function askAll(client: HttpClient, endpoints: readonly string[]): Promise<readonly Reply[]> {
-  return Promise.all(endpoints.map((endpoint) => askOne(client, endpoint)));
+export async function askAll(client: HttpClient, endpoints: readonly string[]): Promise<readonly Reply[]> {
+  return (await client.askEach(endpoints, { method: "GET", path: "/api/status" }, patienceMs)).map(replyOf);
 }
 
-async function askOne(client: HttpClient, endpoint: string): Promise<Reply> {
-  const result = await client.ask(endpoint, { method: "GET", path: "/api/status" }, patienceMs);
+function replyOf({ endpoint, ...result }: Exchange & { readonly endpoint: string }): Reply {
   if (result.kind === "failed") return { endpoint, report: null, reason: result.reason, refusal: null };
   const { status, body } = result.answer;
   const report = parseNodeReport(body);

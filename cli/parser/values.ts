@@ -1,7 +1,13 @@
 /** Values of the command line: durations, numbers, choices, lists. Each parser says what it expected instead. */
 import { InvalidValueError } from "./command.ts";
 import type { Parse } from "./command.ts";
-import { isNamedSecure, readEndpoint } from "../../src/client/endpoints.ts";
+import {
+  type EndpointReading,
+  isNamedSecure,
+  readClientEndpoint,
+  readEndpoint,
+  splitEndpoints,
+} from "../../src/client/endpoints.ts";
 import { durationMs } from "../../src/lib/duration.ts";
 import { isSpaceName, spaceNameProblem } from "../../src/lib/space_name.ts";
 
@@ -112,12 +118,13 @@ export const switchText: Parse<boolean> = (value) => {
 };
 
 /** A service port, as `host:port` or a URL. */
-export const endpoint: Parse<string> = (value) => {
-  const reading = readEndpoint(value);
+export const endpoint: Parse<string> = (value) => endpointIn(readEndpoint(value));
+
+function endpointIn(reading: EndpointReading): string {
   if (reading.ok) return reading.endpoint;
   const { reason } = reading;
   throw new InvalidValueError(`expected host:port, such as 127.0.0.1:5001${reason === null ? "" : `; ${reason}`}`);
-};
+}
 
 /** Node ids, as `1,2,4`: each once, in any order; ascending afterwards. */
 export const idList: Parse<readonly number[]> = (value) => {
@@ -132,19 +139,15 @@ export function idListOr<const W extends string>(word: W): Parse<readonly number
 }
 
 /** Service ports, as `host:port,…`: each once; blanks and line ends may separate them, too. */
-export const endpointList: Parse<readonly string[]> = (value) => [...new Set(elementsOf(value).map(endpoint))];
+export const endpointList: Parse<readonly string[]> = (value) => [...new Set(splitEndpoints(value).map(endpoint))];
 
 /** The same, each with `https://` before it where it is named so: then all of them have to be. */
 export const serviceList: Parse<readonly string[]> = (value) => {
-  const endpoints = endpointList(value);
-  const said = new Set(elementsOf(value).map((element) => isNamedSecure(element) === true));
+  const endpoints = [...new Set(splitEndpoints(value).map((each) => endpointIn(readClientEndpoint(each))))];
+  const said = new Set(splitEndpoints(value).map((element) => isNamedSecure(element) === true));
   if (said.size > 1) throw new InvalidValueError("expected all by https://, or none");
   return said.has(true) ? endpoints.map((named) => `https://${named}`) : endpoints;
 };
-
-function elementsOf(value: string): readonly string[] {
-  return value.replace(/^[,;\s]+|[,;\s]+$/g, "").split(/[,;\s]+/);
-}
 
 /** The id of a request: an index, a name, and perhaps a number. */
 export const requestIdText: Parse<string> = (value) => {

@@ -16,6 +16,9 @@ export const passingCodes: ReadonlySet<ErrorCode> = new Set([
   "READ_TIMEOUT",
 ]);
 
+/** The setback of an endpoint that serves HTTP requests only. */
+export const upgradeFailed = "HTTP works, but the WebSocket upgrade failed";
+
 const seeStatus = "see which nodes serve: proa cluster status";
 
 export function unreachable(doing: string, tried: string): ProaError {
@@ -23,6 +26,10 @@ export function unreachable(doing: string, tried: string): ProaError {
 }
 
 export function noNodeServes(doing: string, tried: readonly string[]): ProaError {
+  if (tried.some((line) => line.endsWith(upgradeFailed))) {
+    const hint = "a reverse proxy must forward the Upgrade and Connection headers: see docs/guides/contexts.md";
+    return new ProaError("UNREACHABLE", `Cannot ${doing}: no WebSocket connection`, { hint, tried });
+  }
   const [code, reason] = tried.some((line) => line.endsWith("it knows no leader"))
     ? (["NO_LEADER", "no node knows a leader"] as const)
     : (["UNREACHABLE", "no node answers"] as const);

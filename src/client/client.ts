@@ -1,10 +1,7 @@
 /**
- * The client library: a cluster as an object with methods. It finds the leader, follows it, reconnects, and tries again
- * what has definitely not happened. What may have happened it sends again under the same id, by which the store knows it
- * (rule C1), and reports where that leads to no answer in time.
+ * The client library's main class. It finds the leader, reconnects, and retries calls by the rules of retry.ts.
  */
 import { ProaError } from "../lib/errors.ts";
-import { successor } from "../lib/key_order.ts";
 import { isSpaceName, spaceNameProblem } from "../lib/space_name.ts";
 import { ClientFiles } from "../net/tls/client_files.ts";
 import { leaseError, readGranted } from "../wire/mod.ts";
@@ -25,7 +22,7 @@ import type {
   Written,
 } from "./calls.ts";
 import { authorizationOf } from "./credentials.ts";
-import { defaultEndpoints, isNamedSecure, readEndpoint } from "./endpoints.ts";
+import { defaultEndpoints, isNamedSecure, readClientEndpoint } from "./endpoints.ts";
 import { bytesOf } from "./keys/key_value.ts";
 import type { Bytes, KeyValue } from "./keys/key_value.ts";
 import {
@@ -37,7 +34,7 @@ import {
   rangeOperation,
 } from "./keys/operations.ts";
 import type { HistoryPage, RangePage } from "./keys/operations.ts";
-import { rangeOf } from "./keys/selection.ts";
+import { rangeOf, rangeToDelete, rangeToWatch } from "./keys/selection.ts";
 import type { Selection } from "./keys/selection.ts";
 import { txnOperation } from "./keys/txn.ts";
 import type { Txn, TxnOutcome } from "./keys/txn.ts";
@@ -54,6 +51,11 @@ import type { Security } from "./security.ts";
 import { stateThenChanges } from "./watch/initial_state.ts";
 import { watchRange } from "./watch/watch.ts";
 import type { WatchedRevision } from "./watch/watch.ts";
+import { checkFields, shapes, wrongType } from "./arguments.ts";
+import { counterSum, Updater } from "./keys/update.ts";
+import { Election } from "./leases/election.ts";
+import { type Schema, textCodec } from "./views/codec.ts";
+import { type Update, View } from "./views/view.ts";
 
 const timeoutMsDefault = 5000;
 /** A range without a key. */
@@ -71,9 +73,13 @@ export class Client {
   private readonly closing = new AbortController();
   private readonly router: Router;
   private readonly pipeline: Pipeline;
+  private readonly updater: Updater;
+  private readonly root: View<string>;
 
   /** Programs call `connect`, which knows the clock. Throws a `NotAppliedError` for an endpoint that is none. */
   constructor(options: ConnectOptions, clock: ClientClock) {
+    checkFields(options, shapes.connect, "connect options");
+    if (options.tls !== undefined) checkFields(options.tls, shapes.tls, "tls options");
     const { endpoints = defaultEndpoints, timeoutMs = timeoutMsDefault, repeatUnknown = true } = options;
     const places = endpoints.map((text) => endpointOf(text));
     if (places.length === 0) throw invalidCall("Cannot connect: there is no endpoint");
@@ -85,6 +91,8 @@ export class Client {
     const security = securityFor(endpoints, options.tls);
     this.router = new Router({ endpoints: places, clock, security, authorization, space: checkedSpace(options.space) });
     this.pipeline = new Pipeline({ router: this.router, clock, repeatUnknown });
+    this.updater = new Updater(this, clock, this.timeoutMs);
+    this.root = new View({ store: this, updater: this.updater }, "", textCodec);
   }
 
   /** Writes a value. Resolves once a majority has it on disk and it is applied. */
@@ -95,8 +103,9 @@ export class Client {
     value: Bytes,
     options: CallOptions & Hanging & Partial<Condition> = {},
   ): Promise<Written | ConditionFailed> {
+    checkFields(options, shapes.put, "put options");
     const ifRevision = revisionOf(options);
-    const command = { key: bytesOf(key), value: bytesOf(value), ifRevision, ...hangingOf(options) };
+    const command = { key: bytesOf(key), value: bytesOf(value, "value"), ifRevision, ...hangingOf(options) };
     const result = await this.run(putOperation(command), options);
     const missing = leaseError("put", result);
     if (missing !== null) throw outcomeError(missing);
@@ -108,6 +117,7 @@ export class Client {
 
   /** Reads a key; null where it does not exist. */
   async get(key: Bytes, options: ReadOptions = {}): Promise<KeyValue | null> {
+    checkFields(options, shapes.read, "get options");
     const { consistency = "linearizable", revision } = options;
     return this.run(getOperation(bytesOf(key), { consistency, revision: checkedRevision(revision) }), options);
   }
@@ -119,6 +129,7 @@ export class Client {
     key: Bytes,
     options: CallOptions & { readonly ifRevision?: number } = {},
   ): Promise<Deleted | ConditionFailed> {
+    checkFields(options, shapes.delete, "delete options");
     const ifRevision = revisionOf(options);
     const result = await this.run(deleteOperation({ key: bytesOf(key), ifRevision }), options);
     return conditional(result) ?? deletion(result);
@@ -126,16 +137,19 @@ export class Client {
 
   /** Deletes all keys of a range in one revision. */
   async deleteRange(selection: Selection, options: CallOptions = {}): Promise<Deleted> {
-    return deletion(await this.run(deleteRangeOperation(rangeOf(selection)), options));
+    checkFields(options, shapes.call, "deleteRange options");
+    return deletion(await this.run(deleteRangeOperation(rangeToDelete(selection)), options));
   }
 
   /** Does `then` if everything under `if` holds, else `else`: at once, in one revision. */
   async txn(txn: Txn, options: CallOptions = {}): Promise<TxnOutcome> {
+    checkFields(options, shapes.call, "txn options");
     return this.run(txnOperation(txn), options);
   }
 
   /** Reads one page of the versions of a key that the store still has, the newest first. */
   async history(key: Bytes, options: HistoryOptions = {}): Promise<HistoryPage> {
+    checkFields(options, shapes.history, "history options");
     const { consistency = "linearizable", limit } = options;
     const query = { key: bytesOf(key), below: checkedRevision(options.below), limit: checkedLimit(limit) };
     return this.run(historyOperation(query, consistency), options);
@@ -143,6 +157,7 @@ export class Client {
 
   /** Reads one page of a range, in the order of the bytes of its keys. */
   async range(selection: Selection, options: RangeOptions = {}): Promise<RangePage> {
+    checkFields(options, shapes.read, "range options");
     const { keysOnly = false, consistency = "linearizable" } = options;
     const revision = checkedRevision(options.revision);
     const limit = checkedLimit(options.limit);
@@ -151,6 +166,7 @@ export class Client {
 
   /** All items of a range as they were at one revision, read page by page. `timeoutMs` holds for each page. */
   async *scan(selection: Selection, options: RangeOptions = {}): AsyncGenerator<KeyValue, void, void> {
+    checkFields(options, shapes.read, "scan options");
     const { end } = rangeOf(selection);
     let { revision } = options;
     for (let rest: Selection | null = selection; rest !== null;) {
@@ -168,8 +184,8 @@ export class Client {
    * reached `from`, and by leaving the loop.
    */
   watch(selection: WatchSelection, options: WatchOptions = {}): AsyncGenerator<WatchedRevision, void, void> {
-    const { key } = selection;
-    const range = key === undefined ? rangeOf(selection) : rangeOfKey(bytesOf(key));
+    checkFields(options, shapes.watch, "watch options");
+    const range = rangeToWatch(selection);
     const { previous = false, only = null, progress = false } = options;
     const from = checkedRevision(options.from);
     const signal = AbortSignal.any([this.closing.signal, ...(options.signal === undefined ? [] : [options.signal])]);
@@ -196,12 +212,54 @@ export class Client {
    * and docs/guides/locks.md for what is promised. Rejects with WAIT_TIMEOUT when `timeoutMs` is over.
    */
   async lock(name: string, options: LockOptions = {}): Promise<Lock> {
-    return takeLock(name, options, { client: this, clock: this.clock, closing: this.closing.signal });
+    checkFields(options, shapes.lock, "lock options");
+    return takeLock(name, options, {
+      client: this,
+      clock: this.clock,
+      closing: this.closing.signal,
+      timeoutMs: this.timeoutMs,
+    });
+  }
+
+  /** The leader election `name`. It shares its queue with the lock of that name. */
+  election(name: string): Election {
+    return new Election(this, name);
+  }
+
+  /** A view of the keys under `prefix`, with text values. */
+  prefix(prefix: string): View<string> {
+    return this.root.prefix(prefix);
+  }
+
+  /** A view of all keys with JSON values. `schema` validates every read and write. */
+  json<Output = unknown, Input = Output>(schema?: Schema<Input, Output>): View<Output, Input> {
+    return this.root.json(schema);
+  }
+
+  /** Changes a text value atomically: see {@link View.update}. */
+  update(key: string, change: Update<string>, options?: CallOptions): Promise<string | undefined> {
+    return this.root.update(key, change, options);
+  }
+
+  /** Adds to a 64-bit counter and returns the sum. A missing key counts as 0. The key keeps its lease. */
+  incr(key: Bytes, by?: number, options?: CallOptions): Promise<number>;
+  incr(key: Bytes, by: bigint, options?: CallOptions): Promise<bigint>;
+  async incr(key: Bytes, by: number | bigint = 1, options: CallOptions = {}): Promise<number | bigint> {
+    if (typeof by !== "bigint" && !Number.isSafeInteger(by)) throw wrongType("increment", "an integer", by);
+    const bytes = bytesOf(key);
+    return this.updater.update(
+      bytes,
+      (found) => {
+        const value = counterSum(bytes, found, by);
+        return Promise.resolve({ text: String(value), value });
+      },
+      options,
+    );
   }
 
   /** The revision of the store, as new as every write that was acknowledged before. */
-  async revision(options: CallOptions = {}): Promise<number> {
-    return (await this.range(noKeys, { ...options, limit: 1, keysOnly: true })).revision;
+  async revision({ timeoutMs, signal }: CallOptions = {}): Promise<number> {
+    return (await this.range(noKeys, { timeoutMs, signal, limit: 1, keysOnly: true })).revision;
   }
 
   /** Ends the connection and every call that is in flight. */
@@ -240,10 +298,6 @@ function hangingOf({ lease, ttlMs }: Hanging): Pick<PutCommand, "lease" | "ttlMs
   if (ttlMs !== undefined) throw invalidCall("Cannot put: lease and ttlMs exclude each other");
   if (Number.isSafeInteger(lease) && lease > 0) return { lease };
   throw invalidCall(`Cannot put: lease is ${lease}, not the id of a lease`);
-}
-
-function rangeOfKey(key: Uint8Array): KeyRange {
-  return { start: key, end: successor(key) };
 }
 
 function conditional({ status, revision, modRevision }: CommandResult): ConditionFailed | null {
@@ -292,7 +346,8 @@ function securityFor(endpoints: readonly string[], tls: TlsFiles | undefined): S
 }
 
 function endpointOf(text: string): string {
-  const reading = readEndpoint(text);
+  if (typeof text !== "string") throw wrongType("endpoint", "a string", text);
+  const reading = readClientEndpoint(text);
   if (reading.ok) return reading.endpoint;
   const more = reading.reason === null ? "" : `: ${reading.reason}`;
   throw invalidCall(`Cannot connect: the endpoint ${JSON.stringify(text)} is not host:port${more}`);

@@ -4,7 +4,7 @@ import { isAbsolute, join } from "node:path";
 import { ProaError } from "../lib/errors.ts";
 import { isRecord, readJson } from "../lib/json.ts";
 import { errorCode } from "../lib/system_errors.ts";
-import { isNamedSecure, readEndpoint } from "./endpoints.ts";
+import { isNamedSecure, readClientEndpoint } from "./endpoints.ts";
 
 export type Variables = Readonly<Record<string, string | undefined>>;
 
@@ -64,7 +64,7 @@ function isSameCluster({ endpoints, ca, cert }: ConnectionSettings, saved: Saved
 }
 
 function addressOf(endpoint: string): string {
-  const reading = readEndpoint(endpoint);
+  const reading = readClientEndpoint(endpoint);
   return reading.ok ? reading.endpoint : endpoint;
 }
 
@@ -124,7 +124,7 @@ function isSavedContext(value: unknown): value is SavedContext {
   return (
     Array.isArray(endpoints) &&
     endpoints.length > 0 &&
-    endpoints.every((endpoint) => typeof endpoint === "string" && readEndpoint(endpoint).ok) &&
+    endpoints.every((endpoint) => typeof endpoint === "string" && readClientEndpoint(endpoint).ok) &&
     Object.entries(rest).every(([name, text]) => typeof text === "string" && textFields.some((field) => field === name))
   );
 }

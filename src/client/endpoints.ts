@@ -27,6 +27,25 @@ export function isNamedSecure(text: string): boolean | null {
   return isSecureScheme[scheme.toLowerCase()] ?? null;
 }
 
+/** The elements of a list of endpoints, separated by commas, semicolons or white space. */
+export function splitEndpoints(list: string): readonly string[] {
+  return list.replace(/^[,;\s]+|[,;\s]+$/g, "").split(/[,;\s]+/);
+}
+
+/**
+ * Like {@link readEndpoint}, but also accepts the URL of a reverse proxy: a path prefix is kept, as `host:port/prefix`, and
+ * the port may be the default of the scheme.
+ */
+export function readClientEndpoint(text: string): EndpointReading {
+  const [, origin, path = ""] = /^((?:\w+:\/\/)?[^/]+)((?:\/[\w.~%-]+)*)\/*$/.exec(text.trim()) ?? [];
+  const isApiPath = /^\/(?:api\/status|v1|v1\/kv.*|rpc|readyz|healthz|metrics)$/.test(path);
+  if (origin === undefined || isApiPath) return readEndpoint(text);
+  const isSecure = isNamedSecure(origin);
+  const hasDefaultPort = !/:\d*$/.test(origin) && (isSecure === true || (isSecure === false && path !== ""));
+  const reading = readEndpoint(hasDefaultPort ? `${origin}:${isSecure ? 443 : 80}` : origin);
+  return reading.ok ? { ok: true, endpoint: reading.endpoint + path } : reading;
+}
+
 /** The endpoint that `text` names, as people copy it: a URL, in capitals, with blanks around it, an IPv6 address without brackets. */
 export function readEndpoint(text: string): EndpointReading {
   const [, scheme = "http", rest = ""] = /^(?:([a-z][a-z0-9+.-]*):\/\/)?(.*)$/is.exec(text.trim()) ?? [];

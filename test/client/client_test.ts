@@ -276,7 +276,7 @@ test("without a node, a leader or a majority a write is not applied, and the err
   const endpoint = `127.0.0.1:${await freePort()}`;
   using nobody = connect({ endpoints: [endpoint], timeoutMs: 200 });
   const unreachable = await notApplied(nobody.put("a", "1"));
-  expect([unreachable.code, unreachable.tried]).toEqual(["UNREACHABLE", [`${endpoint}: no connection`]]);
+  expect([unreachable.code, unreachable.tried]).toEqual(["UNREACHABLE", [`${endpoint}: connection refused`]]);
   await withCluster(3, async (cluster) => {
     const { id } = await cluster.follower();
     cluster.isolate(id);

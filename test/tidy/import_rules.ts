@@ -58,6 +58,7 @@ const reaches: Readonly<Record<string, Reach>> = {
 /** Single files that may do what their folder may not. */
 const exceptions: readonly { readonly from: RegExp; readonly to: RegExp; readonly because: string }[] = [
   { from: /^src\/lib\/checksum\.ts$/, to: /^node:zlib$/, because: "CRC-32 in native code" },
+  { from: /^src\/client\/http\/client\.ts$/, to: /^src\/runtime\/system_clock\.ts$/, because: "pauses between rounds" },
   { from: /^src\/(storage|local)\//, to: /^src\/runtime\/runtime\.ts$/, because: "the port's error class is a value" },
   {
     from: /^src\/client\/rpc\/connection\.ts$/,
@@ -97,7 +98,10 @@ const packages: readonly { readonly name: string; readonly in: RegExp }[] = [
   { name: "@peculiar/x509", in: /^src\/net\/tls\/issue\.ts$/ },
   { name: "reflect-metadata", in: /^src\/net\/tls\/issue\.ts$/ },
   { name: "csv-parse", in: /^cli\/import\// },
-  { name: "smol-toml", in: /^cli\/config\// },
+  { name: "diff", in: /^cli\/commands\/kv\// },
+  { name: "dot-properties", in: /^cli\/import\// },
+  { name: "smol-toml", in: /^cli\/(config|import)\// },
+  { name: "yaml", in: /^cli\/(import|export)\// },
   { name: "sorted-btree", in: /^src\/kv\// },
   { name: "ws", in: /^src\/runtime\// },
   { name: "preact", in: /^src\/ui\/page\// },
@@ -143,6 +147,7 @@ function problemOfTest(from: string, item: Import): string | null {
     return unknown.length === 0 ? null : `tests use describe, expect and test, not ${unknown.join(", ")}, of`;
   }
   if (target !== null || specifier.startsWith("node:")) return null;
+  if (specifier === "zod" && from.startsWith("test/client/")) return null;
   if (specifier === "typescript" && from.startsWith("test/tidy")) return null;
   if (specifier === "playwright-core" && /^test\/e2e\/(browser|ui_test)\.ts$/.test(from)) return null;
   if (["bun:sqlite", "bun:ffi"].includes(specifier) && /^test\/(helpers|storage|runtime)\//.test(from)) return null;

@@ -12,6 +12,8 @@ import type { HttpClient } from "../../../src/client/http/client.ts";
 import { bytesOfJson, jsonBytes, shownKey, utf8Text } from "../../../src/client/keys/key_text.ts";
 import { getKey, runTxn } from "../../../src/client/http/kv_requests.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
+import { counterValue } from "../../../src/client/keys/update.ts";
+import { conflictPauseMs } from "../../../src/client/retry.ts";
 
 export interface IncrRequest {
   readonly key: string;
@@ -28,10 +30,6 @@ interface Counter {
 }
 
 const absent: Counter = { value: new TextEncoder().encode("0"), modRevision: 0, lease: 0 };
-/** Numbers have 64 bits, as in other stores. */
-const [numberMin, numberMax] = [-(2n ** 63n), 2n ** 63n - 1n];
-/** The longest pause after a lost race, in milliseconds: it doubles up to here, and some part of it is waited. */
-const pauseMsMax = 64;
 
 export async function incr({ by, requestId, ...typed }: IncrRequest, context: Context): Promise<void> {
   const key = typedKey({ text: typed.key, encoding: typed.keyEncoding, verb: "incr" });
@@ -53,7 +51,7 @@ export async function incr({ by, requestId, ...typed }: IncrRequest, context: Co
     }
     counter = found;
     if (performance.now() > context.deadline) throw overtaken(key, tries);
-    await sleep(Math.random() * Math.min(2 ** tries, pauseMsMax));
+    await sleep(conflictPauseMs(tries));
   }
 }
 
@@ -77,11 +75,10 @@ function sum({
   readonly counter: Counter;
   readonly by: bigint;
 }): string | ProaError {
-  const text = utf8Text(counter.value) ?? "";
-  const number = /^(0|-?[1-9]\d{0,18})$/.test(text) ? BigInt(text) : null;
-  const isNumber = number !== null && number >= numberMin && number <= numberMax;
+  const number = counterValue(counter.value);
+  const isNumber = number !== null;
   const next = isNumber ? number + by : 0n;
-  if (isNumber && next >= numberMin && next <= numberMax) return String(next);
+  if (isNumber && BigInt.asIntN(64, next) === next) return String(next);
   const shown = escapeBytes(counter.value.subarray(0, 40)) + (counter.value.length > 40 ? "…" : "");
   const reason = isNumber ? `${String(next)} has more than 64 bits` : `its value is no integer: "${shown}"`;
   return new ProaError("PRECONDITION_FAILED", `Cannot add to ${shownKey(key)}: ${reason}`, {

@@ -115,6 +115,8 @@ function comparedWith(target: string, words: LineWords): Fields {
 
 function operationOf(words: LineWords): Fields {
   const op = words.next();
+  if (op === "del-prefix" && words.isAtEnd)
+    throw new FieldError('del-prefix needs a prefix; del-prefix "" deletes every key');
   const isLeased = op === "put-lease";
   const lease = isLeased ? words.next() : "";
   const key = words.next();

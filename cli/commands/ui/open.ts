@@ -20,7 +20,10 @@ export async function openDashboard({ print, dir }: UiOptions, context: Context)
   const demo = dir === undefined && demoDirectory(context.env) === null ? null : clusterIn(dir, context);
   const own = demo === null ? [] : servicesOf(demo);
   const endpoints = dir === undefined ? endpointsOf(context) : own;
-  const service = await firstToAnswer(endpoints, dir === undefined ? undefined : demo?.security);
+  const security = dir === undefined ? undefined : demo?.security;
+  const service =
+    (await firstToAnswer(endpoints, security, answerMs)) ??
+    (await firstToAnswer(endpoints, security, Math.max(1, context.deadline - performance.now())));
   if (service === null) {
     throw new ProaError(
       "UNREACHABLE",
@@ -46,8 +49,12 @@ function servicesOf(demo: LocalCluster): readonly string[] {
 }
 
 /** Asks what needs no user. */
-async function firstToAnswer(endpoints: readonly string[], security: Security | undefined): Promise<string | null> {
-  const limits = { beginWithinMs: answerMs, endWithinMs: answerMs };
+async function firstToAnswer(
+  endpoints: readonly string[],
+  security: Security | undefined,
+  timeoutMs: number,
+): Promise<string | null> {
+  const limits = { beginWithinMs: timeoutMs, endWithinMs: timeoutMs };
   const ends = await Promise.all(
     endpoints.map((at) => exchange(at, { method: "GET", path: "/livez" }, limits, security)),
   );

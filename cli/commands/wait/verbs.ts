@@ -22,13 +22,11 @@ export async function waitForLeader(context: Context): Promise<void> {
 export async function waitUntilReady(context: Context): Promise<void> {
   const client = clientOf(context);
   const found = await poll(context, "a node that is ready", async () => {
-    const replies = await Promise.all(
-      endpointsOf(context).map(async (endpoint) => {
-        const result = await client.ask(endpoint, { method: "GET", path: "/readyz" }, patienceMs);
-        if (result.kind === "failed") return { endpoint, ready: false, reason: result.reason };
-        return { endpoint, ready: result.answer.status === 200, reason: reasonsOf(result.answer.body) };
-      }),
-    );
+    const results = await client.askEach(endpointsOf(context), { method: "GET", path: "/readyz" }, patienceMs);
+    const replies = results.map(({ endpoint, ...result }) => {
+      if (result.kind === "failed") return { endpoint, ready: false, reason: result.reason };
+      return { endpoint, ready: result.answer.status === 200, reason: reasonsOf(result.answer.body) };
+    });
     const ready = replies.find((reply) => reply.ready);
     if (ready !== undefined) return { done: { ready: true, endpoint: ready.endpoint } };
     return { seen: replies.map(({ endpoint, reason }) => `${endpoint}: ${reason}`) };

@@ -1,12 +1,13 @@
 /**
- * A client of the service ports that knows when a request may be repeated. A read is asked of one endpoint after another
- * until the deadline. A write goes only to a node that says it is ready, and again only where a node says that it was not
- * applied and may be in a moment: once its outcome is unknown, so is the answer (rule C2), unless it has an id by which nodes know it again (rule C1).
+ * The HTTP client of one-shot commands, built on discovery.ts and retry.ts. Each round tries the configured endpoints in
+ * order. A write goes only to a node that reports that it is ready.
  */
 import { ProaError } from "../../lib/errors.ts";
 import { isRecord, parseJson } from "../../lib/json.ts";
-import { sleep } from "../../lib/sleep.ts";
-import { exchange } from "./exchange.ts";
+import { systemClock } from "../../runtime/system_clock.ts";
+import { Discovery, type Setback } from "../discovery.ts";
+import { Attempts, attemptTimeoutMs, type Failure, nodeTimeoutMsMax, type RequestKind } from "../retry.ts";
+import { exchange, setbackOf } from "./exchange.ts";
 import type { Exchange, HttpAnswer, HttpRequest } from "./exchange.ts";
 import { explainedBySpaces, pathInSpace } from "../space_path.ts";
 import { parseServerError } from "./server_error.ts";
@@ -32,17 +33,14 @@ export interface ClientRequest extends HttpRequest {
 /** Under which id a write may be sent again: this one; one that is made, where it is left out; null: it is never sent again. */
 export type RequestIdChoice = string | null | undefined;
 
-/** A write that may be sent again. */
-interface Repeatable {
-  /** Null until an answer named the index that it begins with. */
+/** A request and what its attempts have shown so far. */
+interface Sending {
+  readonly request: ClientRequest;
+  readonly kind: RequestKind;
+  readonly attempts: Attempts;
+  /** The request id. A generated id is null until a response gives the applied index that the id begins with. */
   id: string | null;
-  /** Each time that it was sent without an answer. */
-  readonly lost: string[];
-}
-
-/** How fast nodes answer a write. */
-interface Pace {
-  /** The longest that one took to refuse it; null before the first. Milliseconds. */
+  /** The longest time that a node took to reject the request; null before the first rejection. */
   refusalMs: number | null;
 }
 
@@ -50,8 +48,6 @@ interface Pace {
 const readShareMs = 1000;
 /** How long one endpoint may take to say whether it is ready, in milliseconds; doubles with each round. */
 const probeShareMs = 500;
-/** The pauses between rounds, in milliseconds: an election takes a few of them. */
-const pauseMs = { first: 50, longest: 400 };
 /** What is left of the deadline for an answer to travel, at most, in milliseconds. */
 const marginMsMax = 50;
 
@@ -64,53 +60,69 @@ const againMsMin = 50;
 /** Why a node refuses a write that it has held until its time was over. */
 const waitsForLeader: ReadonlySet<string> = new Set(["NO_LEADER", "TRANSFERRING"]);
 
-/** What one endpoint said, when it was not the answer. */
-interface Setback {
-  readonly reason: string;
-  /** Whether no node was there: the connection was refused, or the host is not known. */
-  readonly isAbsent: boolean;
-  /** Why a node refused; null where it did not answer. */
-  readonly refusal: ProaError | null;
-}
-
-type Attempt = { readonly kind: "answered"; readonly answer: HttpAnswer } | ({ readonly kind: "setback" } & Setback);
+/** Errors that are the store's result for a request id. They also settle earlier attempts whose responses were lost. */
+const storeResults: ReadonlySet<string> = new Set([
+  "PRECONDITION_FAILED",
+  "NOT_FOUND",
+  "LEASE_NOT_FOUND",
+  "LEASE_EXISTS",
+  "TOO_MANY_LEASES",
+  "REQUEST_EXPIRED",
+  "REQUEST_REUSED",
+]);
 
 export class HttpClient {
   private readonly options: HttpClientOptions;
+  /** Holds the latency across requests. Each request records its setbacks separately. */
+  private readonly network: Discovery;
 
   constructor(options: HttpClientOptions) {
     this.options = options;
+    this.network = new Discovery(options.endpoints, systemClock);
   }
 
-  /** The successful answer to a request that changes nothing. Throws the server's error, or exit 3 at the deadline. */
+  /** The successful response to a request that changes nothing. Throws the server's error, or exit 3 at the deadline. */
   read(request: ClientRequest): Promise<HttpAnswer> {
-    return this.tryEndpoints(
-      readShareMs,
-      (endpoint, shareMs) => this.tryRead(endpoint, request, shareMs),
-      (setbacks) => this.giveUp(request, setbacks),
-    );
+    return this.send(request, "read");
   }
 
-  /** The successful answer to a request that changes something. Throws as {@link read}, and OUTCOME_UNKNOWN. */
+  /** The successful response to a request that changes something. Throws as {@link read}, and OUTCOME_UNKNOWN. */
   write(request: ClientRequest): Promise<HttpAnswer> {
-    const once = request.once === undefined ? null : { id: request.once.id ?? null, lost: [] };
-    const pace = { refusalMs: null };
-    return this.tryEndpoints(
-      probeShareMs,
-      (endpoint, shareMs) => this.tryWrite(endpoint, request, { shareMs, once, pace }),
-      (setbacks) => (isLost(once) ? unknownOutcome(request, once.lost, once) : this.giveUp(request, setbacks)),
-    );
+    return this.send(request, request.once === undefined ? "write" : "identified");
   }
 
-  /** Asks one endpoint once. */
+  /** Asks all endpoints in parallel. If none responds within `shareMs`, the network may be slow: asks again for longer. */
+  async askEach(
+    endpoints: readonly string[],
+    request: HttpRequest,
+    shareMs: number,
+  ): Promise<readonly (Exchange & { readonly endpoint: string })[]> {
+    let results: readonly (Exchange & { readonly endpoint: string })[] = [];
+    await this.network.search({
+      shareMs,
+      round: async (limitMs) => {
+        results = await Promise.all(
+          endpoints.map(async (endpoint) => ({ ...(await this.ask(endpoint, request, limitMs)), endpoint })),
+        );
+        const isSlow = results.some((result) => result.kind === "failed" && result.reason === "no answer");
+        const hasAnswer = this.network.travelMs > 0 || results.some(({ kind }) => kind === "answered");
+        return isSlow && !hasAnswer ? null : results;
+      },
+      remainingMs: () => (this.remainingMs() < shareMs ? 0 : this.remainingMs()),
+    });
+    return results;
+  }
+
+  /** Asks one endpoint once. Waits longer than `beginWithinMs` if earlier responses have shown a slow network. */
   async ask(endpoint: string, asked: HttpRequest, beginWithinMs: number): Promise<Exchange> {
     const request = { ...asked, path: pathInSpace(asked.path, this.options.space ?? null) };
     const startedAt = performance.now();
     const endWithinMs = this.remainingMs();
     const result = await exchange(endpoint, request, {
-      beginWithinMs: Math.min(beginWithinMs, endWithinMs),
+      beginWithinMs: Math.min(Math.max(beginWithinMs, this.network.travelMs), endWithinMs),
       endWithinMs,
     });
+    if (result.kind === "answered" && result.answer.status < 500) this.network.measure(performance.now() - startedAt);
     const said = result.kind === "answered" ? String(result.answer.status) : result.reason;
     const elapsedMs = (performance.now() - startedAt).toFixed(1);
     this.options.trace(`${endpoint} ${request.method} ${request.path}: ${said}, ${elapsedMs} ms`);
@@ -118,9 +130,7 @@ export class HttpClient {
   }
 
   /** The error where no endpoint took the request in time: the last refusal, else that the time is over, or that no node is there. */
-  private giveUp({ doing }: ClientRequest, setbacks: ReadonlyMap<string, Setback>): ProaError {
-    const tried = [...setbacks].map(([endpoint, { reason }]) => `${endpoint}: ${reason}`);
-    const refusal = [...setbacks.values()].findLast((setback) => setback.refusal !== null)?.refusal;
+  private giveUp({ doing }: ClientRequest, { setbacks, tried, refusal }: Discovery): ProaError {
     if (refusal) {
       const hint = refusal.hint === undefined ? {} : { hint: refusal.hint };
       const final = [...setbacks.values()].every((setback) => setback.refusal?.code === "REMOVED"); // none will come back
@@ -143,79 +153,89 @@ export class HttpClient {
     return Math.max(0, this.options.deadline - performance.now());
   }
 
-  private async tryEndpoints(
-    shareMs: number,
-    attempt: (endpoint: string, shareMs: number) => Promise<Attempt>,
-    giveUp: (setbacks: ReadonlyMap<string, Setback>) => ProaError,
-  ): Promise<HttpAnswer> {
+  private async send(request: ClientRequest, kind: RequestKind): Promise<HttpAnswer> {
+    const sending: Sending = { request, kind, attempts: new Attempts(), id: request.once?.id ?? null, refusalMs: null };
+    const discovery = new Discovery(this.options.endpoints, systemClock);
+    const answer = await discovery.search({
+      shareMs: kind === "read" ? readShareMs : probeShareMs,
+      round: (shareMs) => this.tryEndpoints(sending, discovery, shareMs),
+      remainingMs: (rounds) => (rounds > 1 && discovery.isHopeless ? 0 : this.remainingMs()),
+    });
+    if (answer !== null) return answer;
+    throw sending.attempts.isUncertain ? unknownOutcome(sending) : this.giveUp(request, discovery);
+  }
+
+  private async tryEndpoints(sending: Sending, { setbacks }: Discovery, shareMs: number): Promise<HttpAnswer | null> {
     const { endpoints } = this.options;
-    const setbacks = new Map<string, Setback>();
-    for (let round = 0; ; round++) {
-      for (const [at, endpoint] of endpoints.entries()) {
-        const remainingMs = this.remainingMs();
-        if (remainingMs === 0) throw giveUp(setbacks);
-        const fairMs = remainingMs / (endpoints.length - at);
-        const result = await attempt(
-          endpoint,
-          endpoints.length === 1 ? remainingMs : Math.min(fairMs, shareMs * 2 ** round),
-        );
-        if (result.kind === "answered") return result.answer;
-        const isCutShort = fairMs < shareMs && result.refusal === null && !result.isAbsent;
-        if (!isCutShort || !setbacks.has(endpoint)) setbacks.set(endpoint, result); // haste hides no reason
-      }
-      const isDeserted = [...setbacks.values()].every(
-        ({ isAbsent, refusal }) => isAbsent || refusal?.code === "REMOVED" || refusal?.code === "TLS_FAILED",
-      );
-      if (isDeserted && round > 0) throw giveUp(setbacks); // no node listens, or all were removed: waiting does not change that
-      await sleep(Math.min(pauseMs.first * 2 ** round, pauseMs.longest, this.remainingMs()));
+    const isRead = sending.kind === "read";
+    // If no endpoint responded in the last round, the network is slow: dividing the time again would fail them all.
+    const isSlow = endpoints.every((endpoint) => setbacks.get(endpoint)?.reason === "no answer");
+    for (const [at, endpoint] of endpoints.entries()) {
+      const remainingMs = this.remainingMs();
+      if (remainingMs === 0) break;
+      const fairMs = remainingMs / (endpoints.length - at);
+      const limitMs =
+        endpoints.length === 1 ? remainingMs : isSlow ? Math.min(remainingMs, 2 * shareMs) : Math.min(fairMs, shareMs);
+      const unready = isRead ? null : await this.checkReady(endpoint, sending, limitMs);
+      const result = unready ?? (await this.attempt(endpoint, sending, isRead ? limitMs : Infinity));
+      if ("status" in result) return result;
+      // An attempt that the deadline cut short must not hide the reason of an earlier one.
+      const isCutShort = fairMs < (isRead ? readShareMs : probeShareMs) && !result.refusal && result.isAbsent !== true;
+      if (!isCutShort || !setbacks.has(endpoint)) setbacks.set(endpoint, result);
     }
+    return null;
   }
 
-  private async tryRead(endpoint: string, request: ClientRequest, shareMs: number): Promise<Attempt> {
-    const result = await this.ask(endpoint, withTimeout(request, shareMs), shareMs);
-    if (result.kind === "failed") return setbackOf(result);
-    const error = errorOf(result.answer);
-    if (error === null) return result;
-    if (result.answer.status === 503 || result.answer.status === 504) return refusedBy(error);
-    throw error;
-  }
-
-  private async tryWrite(
-    endpoint: string,
-    request: ClientRequest,
-    { shareMs, once, pace }: { readonly shareMs: number; readonly once: Repeatable | null; readonly pace: Pace },
-  ): Promise<Attempt> {
-    const probe = await this.ask(endpoint, { method: "GET", path: "/readyz" }, shareMs);
+  /** Null if the write can be sent to `endpoint` now. */
+  private async checkReady(endpoint: string, sending: Sending, limitMs: number): Promise<Setback | null> {
+    const probe = await this.ask(endpoint, { method: "GET", path: "/readyz" }, limitMs);
     if (probe.kind === "failed") return setbackOf(probe);
-    const refusal = probe.answer.status < 500 ? errorOf(probe.answer) : null;
-    if (refusal !== null) throw refusal; // the space does not exist, and will not by waiting
-    if (probe.answer.status !== 200)
-      return refusedBy(parseServerError(probe.answer.body, probe.answer.status) ?? notReady(request, probe.answer));
-    const remainingMs = this.remainingMs();
-    if (remainingMs < (pace.refusalMs === null ? sendMsMin : againMsMin + 2 * pace.refusalMs))
-      return { kind: "setback", reason: "ready, but too late", isAbsent: false, refusal: null };
-    if (once !== null) once.id ??= newRequestId(probe.answer);
-    // What may be sent again leaves time for that.
-    const answerTimeoutMs = once === null ? remainingMs : remainingMs / 2;
-    const sentAt = performance.now();
-    const result = await this.ask(endpoint, withTimeout(withId(request, once), answerTimeoutMs), answerTimeoutMs);
-    if (result.kind === "failed") {
-      if (result.sent === "no") return setbackOf(result);
-      return lostWrite(request, `${endpoint}: ${result.reason}`, once);
-    }
-    const error = errorOf(result.answer);
-    if (error === null) return result;
-    const mayPass = result.answer.status === 503 || result.answer.headers.has("Retry-After");
-    if (mayPass && error.applied === "no") {
-      // A node that waited for a leader did so for the time that it was given: the next one takes no longer than its own.
-      const tookMs = waitsForLeader.has(error.code) ? 0 : performance.now() - sentAt;
-      pace.refusalMs = Math.max(pace.refusalMs ?? 0, tookMs);
-      return refusedBy(error);
-    }
-    if (once !== null && error.code === "OUTCOME_UNKNOWN")
-      return lostWrite(request, `${endpoint}: ${error.message}`, once);
-    throw error;
+    const { answer } = probe;
+    const error = answer.status < 500 ? errorOf(answer) : null; // such as a space that does not exist
+    if (error !== null) requireRetry(sending, endpoint, { kind: "refused", error, isTransient: false });
+    if (answer.status !== 200)
+      return refusedBy(parseServerError(answer.body, answer.status) ?? notReady(sending.request, answer));
+    const { refusalMs } = sending;
+    if (this.remainingMs() < (refusalMs === null ? sendMsMin : againMsMin + 2 * refusalMs))
+      return { reason: "ready, but too late" };
+    if (sending.kind === "identified") sending.id ??= newRequestId(answer);
+    return null;
   }
+
+  private async attempt(endpoint: string, sending: Sending, shareMs: number): Promise<HttpAnswer | Setback> {
+    const { kind } = sending;
+    const timeoutMs = attemptTimeoutMs(kind, {
+      remainingMs: this.remainingMs(),
+      shareMs,
+      travelMs: this.network.travelMs,
+    });
+    const sentAt = performance.now();
+    const result = await this.ask(endpoint, withTimeout(withId(sending), timeoutMs), timeoutMs);
+    if (result.kind === "failed") {
+      requireRetry(sending, endpoint, { kind: result.sent === "no" ? "notSent" : "lost", reason: result.reason });
+      return setbackOf(result);
+    }
+    const { status, headers } = result.answer;
+    const error = errorOf(result.answer);
+    if (error === null) return result.answer;
+    const isTransient =
+      kind === "read"
+        ? status === 503 || status === 504
+        : error.applied === "no" && (status === 503 || headers.has("Retry-After"));
+    if (!isTransient && storeResults.has(error.code)) throw error;
+    requireRetry(sending, endpoint, { kind: "refused", error, isTransient });
+    // A node that waited for a leader used up the time that it was given, which says nothing about its speed.
+    const tookMs = waitsForLeader.has(error.code) ? 0 : performance.now() - sentAt;
+    if (isTransient) sending.refusalMs = Math.max(sending.refusalMs ?? 0, tookMs);
+    return refusedBy(error);
+  }
+}
+
+/** Throws the final error of the request unless the retry rules allow another attempt. */
+function requireRetry(sending: Sending, endpoint: string, failure: Failure): void {
+  const verdict = sending.attempts.after(sending.kind, endpoint, failure);
+  if (verdict === "retry") return;
+  throw verdict === "fail" && failure.kind === "refused" ? failure.error : unknownOutcome(sending);
 }
 
 /** How a write may be sent again. */
@@ -229,25 +249,13 @@ function newRequestId(answer: HttpAnswer): string {
   return `${answer.headers.get("X-Proa-Applied") ?? "0"}-${name.join("")}`;
 }
 
-function withId(request: ClientRequest, once: Repeatable | null): ClientRequest {
-  if (once === null || once.id === null) return request;
-  return { ...request, headers: { ...request.headers, "Idempotency-Key": once.id } };
-}
-
-function isLost(once: Repeatable | null): once is Repeatable {
-  return once !== null && once.lost.length > 0;
-}
-
-/** No answer came: the write is sent again if it may be, else its outcome is unknown. */
-function lostWrite(request: ClientRequest, tried: string, once: Repeatable | null): Attempt {
-  if (once === null) throw unknownOutcome(request, [tried], null);
-  once.lost.push(tried);
-  return { kind: "setback", reason: tried, isAbsent: false, refusal: null };
+function withId({ request, id }: Sending): ClientRequest {
+  return id === null ? request : { ...request, headers: { ...request.headers, "Idempotency-Key": id } };
 }
 
 function withTimeout(request: ClientRequest, timeoutMs: number): HttpRequest {
   const nodeTimeoutMs = Math.floor(timeoutMs - Math.min(marginMsMax, timeoutMs / 10));
-  const header = String(Math.min(60_000, Math.max(1, nodeTimeoutMs)));
+  const header = String(Math.min(nodeTimeoutMsMax, Math.max(1, nodeTimeoutMs)));
   return { ...request, headers: { ...request.headers, "X-Proa-Timeout-Ms": header } };
 }
 
@@ -266,14 +274,8 @@ function errorOf(answer: HttpAnswer): ProaError | null {
   );
 }
 
-function setbackOf(failure: Extract<Exchange, { kind: "failed" }>): Attempt {
-  const { sent, reason } = failure;
-  const refusal = failure.refusal ?? null;
-  return { kind: "setback", reason, isAbsent: sent === "no" && refusal === null, refusal };
-}
-
-function refusedBy(refusal: ProaError): Attempt {
-  return { kind: "setback", reason: refusal.message, isAbsent: false, refusal };
+function refusedBy(refusal: ProaError): Setback {
+  return { reason: refusal.message, refusal, isPermanent: refusal.code === "REMOVED" };
 }
 
 function notReady({ doing }: ClientRequest, answer: HttpAnswer): ProaError {
@@ -285,16 +287,16 @@ function notReady({ doing }: ClientRequest, answer: HttpAnswer): ProaError {
   return new ProaError("NO_LEADER", message, { hint: "see which nodes are missing: proa cluster status" });
 }
 
-function unknownOutcome({ doing }: ClientRequest, tried: readonly string[], once: Repeatable | null): ProaError {
+function unknownOutcome({ request: { doing }, attempts: { lost: tried }, id }: Sending): ProaError {
   const message = `Cannot tell whether it took effect: ${doing} was sent, and no answer came`;
-  if (once === null || once.id === null)
+  if (id === null)
     return new ProaError("OUTCOME_UNKNOWN", message, {
       hint: "look before you repeat it: proa kv get, proa cluster status",
       tried,
     });
   return new ProaError("OUTCOME_UNKNOWN", message, {
-    hint: `repeat it with --request-id ${once.id}: then it takes effect at most once`,
+    hint: `repeat it with --request-id ${id}: then it takes effect at most once`,
     tried,
-    requestId: once.id,
+    requestId: id,
   });
 }

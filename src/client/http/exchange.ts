@@ -5,6 +5,7 @@ import { authorizationHeaders, processAuthorization } from "../credentials.ts";
 import { processSecurity } from "../security.ts";
 import type { Security } from "../security.ts";
 import { classifyFetchFailure, mayBeCertificate } from "./fetch_failure.ts";
+import type { Setback } from "../discovery.ts";
 
 export interface HttpRequest {
   readonly method: "GET" | "PUT" | "POST" | "PATCH" | "DELETE";
@@ -68,7 +69,13 @@ export async function exchange(
       await taken(response.body, endpoint);
     }
     const body = new Uint8Array(taken === undefined ? await response.arrayBuffer() : []);
-    if (!response.headers.get("X-Proa-Node")) return { kind: "failed", sent: "maybe", reason: "not a proa node" };
+    if (!response.headers.get("X-Proa-Node")) {
+      return {
+        kind: "failed",
+        sent: "maybe",
+        reason: `not a proa node${response.ok ? "" : `: HTTP ${response.status}`}`,
+      };
+    }
     return { kind: "answered", answer: { endpoint, status: response.status, headers: response.headers, body } };
   } catch (error) {
     if (error instanceof ProaError) throw error;
@@ -79,4 +86,9 @@ export async function exchange(
     clearTimeout(beginTimer);
     clearTimeout(endTimer);
   }
+}
+
+/** A failed exchange in the terms of discovery. */
+export function setbackOf({ sent, reason, refusal }: Extract<Exchange, { kind: "failed" }>): Setback {
+  return refusal === undefined ? { reason, isAbsent: sent === "no" } : { reason, refusal, isPermanent: true };
 }

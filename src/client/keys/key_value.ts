@@ -1,14 +1,19 @@
 /** One key of the store as the client library hands it out, and what it takes for keys and values. */
 import { utf8Text } from "./key_text.ts";
+import { wrongType } from "../arguments.ts";
 
 /** Bytes, or text that stands for its UTF-8 form. Bytes must not change until the call that they were given to has ended. */
 export type Bytes = string | Uint8Array;
 
 const utf8 = new TextEncoder();
 
-/** The bytes that `bytes` stands for; not copied. */
-export function bytesOf(bytes: Bytes): Uint8Array {
-  return typeof bytes === "string" ? utf8.encode(bytes) : bytes;
+/** The bytes of an argument, not copied. Throws INVALID_REQUEST, naming `what`, for any other type. */
+export function bytesOf(bytes: Bytes, what = "key"): Uint8Array {
+  if (typeof bytes === "string") return utf8.encode(bytes);
+  // Not instanceof: test runners such as Jest hand out arrays of another realm.
+  if (ArrayBuffer.isView(bytes) && bytes.BYTES_PER_ELEMENT === 1) return bytes;
+  const advice = what === "value" ? " (client.json() stores other values)" : "";
+  throw wrongType(what, `a string or Uint8Array${advice}`, bytes);
 }
 
 /** What the store knows of a key besides its value. */

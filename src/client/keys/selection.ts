@@ -1,19 +1,50 @@
 /** Which keys a call of the client library means. */
-import { prefixEnd } from "../../lib/key_order.ts";
+import { prefixEnd, successor } from "../../lib/key_order.ts";
 import type { KeyRange } from "../../wire/mod.ts";
 import { bytesOf } from "./key_value.ts";
 import type { Bytes } from "./key_value.ts";
+import { checkFields } from "../arguments.ts";
+import { invalidCall } from "../outcomes.ts";
 
 /** Those with a prefix, or those with `start` ≤ key < `end`; `{}` is every key. */
 export type Selection =
   | { readonly prefix: Bytes; readonly start?: undefined; readonly end?: undefined }
   | { readonly start?: Bytes; readonly end?: Bytes; readonly prefix?: undefined };
 
-/** The range that `selection` means. */
-export function rangeOf({ prefix, start, end }: Selection): KeyRange {
-  if (prefix === undefined) {
-    return { start: bytesOf(start ?? ""), end: end === undefined ? null : bytesOf(end) };
+const shape = { prefix: "checked", start: "checked", end: "checked" } as const;
+
+/** The range of a selection. Throws INVALID_REQUEST for a malformed selection, which must never mean every key. */
+export function rangeOf(selection: Selection): KeyRange {
+  checkFields(selection, shape, "selection");
+  const { prefix, start, end }: { readonly [Field in keyof typeof shape]?: Bytes | undefined } = selection;
+  const hasBounds = start !== undefined || end !== undefined;
+  if (prefix !== undefined) {
+    if (hasBounds) throw invalidCall("Invalid selection: prefix cannot be combined with start or end");
+    const first = bytesOf(prefix, "prefix");
+    return { start: first, end: prefixEnd(first) };
   }
-  const first = bytesOf(prefix);
-  return { start: first, end: prefixEnd(first) };
+  if (!hasBounds && "prefix" in selection) throw invalidCall("Invalid selection: prefix is undefined");
+  return { start: bytesOf(start ?? "", "start"), end: end === undefined ? null : bytesOf(end, "end") };
+}
+
+/** Like {@link rangeOf}, but an unset or empty bound is an error too: it would widen the range that is deleted. */
+export function rangeToDelete(selection: Selection): KeyRange {
+  const range = rangeOf(selection);
+  if (selection.prefix !== undefined) return range;
+  for (const [name, bound] of Object.entries(selection)) if (name !== "prefix") bytesOf(bound as Bytes, name);
+  if (range.end?.length === 0) throw invalidCall("Invalid selection: end is empty; omit it for an open range");
+  return range;
+}
+
+/** The range of a watch, which may also name a single key. */
+export function rangeToWatch(selection: Selection | { readonly key: Bytes }): KeyRange {
+  checkFields(selection, { ...shape, key: "checked" }, "selection");
+  if (!("key" in selection)) return rangeOf(selection);
+  const { key, ...range }: { readonly key: Bytes | undefined } = selection;
+  if (Object.values(range).some((bound) => bound !== undefined)) {
+    if (key === undefined) return rangeOf(range);
+    throw invalidCall("Invalid selection: key cannot be combined with prefix, start or end");
+  }
+  const start = bytesOf(selection.key);
+  return { start, end: successor(start) };
 }

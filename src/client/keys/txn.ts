@@ -19,8 +19,9 @@ import { bytesOf } from "./key_value.ts";
 import type { Bytes, KeyValue } from "./key_value.ts";
 import { deleteOperation, deleteRangeOperation, getOperation, putOperation, rangeOperation } from "./operations.ts";
 import type { RangePage } from "./operations.ts";
-import { rangeOf } from "./selection.ts";
+import { rangeOf, rangeToDelete } from "./selection.ts";
 import type { Selection } from "./selection.ts";
+import { checkFields, onlyField, type Shape } from "../arguments.ts";
 
 /** What a key is compared with. A key that does not exist has no value, and 0 for each number. */
 type Compared =
@@ -72,6 +73,7 @@ export interface TxnOutcome {
 
 /** Throws a {@link NotAppliedError} for what no node would take. */
 export function txnOperation(txn: Txn): Operation<TxnOutcome> {
+  checkFields(txn, { if: "array", then: "array", else: "array" }, "transaction");
   const branches = { then: (txn.then ?? []).map(stepOf), else: (txn.else ?? []).map(stepOf) };
   const encoded = new ByteWriter();
   const compare = (txn.if ?? []).map(comparisonOf);
@@ -108,19 +110,35 @@ type Step =
 
 const latest = { consistency: "linearizable", revision: null } as const;
 
+const stepKinds = ["put", "get", "delete", "deleteRange", "range"] as const;
+const putShape: Shape = { put: "checked", value: "checked", lease: "number" };
+const stepShape: Shape = { ...putShape, get: "checked", delete: "checked", deleteRange: "checked", range: "checked" };
+const targets: Shape = {
+  exists: "boolean",
+  value: "checked",
+  version: "number",
+  createRevision: "number",
+  modRevision: "number",
+  lease: "number",
+};
+const conditionShape: Shape = { ...targets, key: "checked", every: "checked", is: ["=", "!=", "<", ">"] };
+
 function stepOf(step: TxnStep): Step {
+  checkFields(step, stepShape, "transaction step");
+  const kind = onlyField(step, stepKinds, "transaction step");
+  if (kind !== "put") checkFields(step, { [kind]: "checked" }, `${kind} step`);
   if ("put" in step) {
     const { lease = 0 } = step;
     if (!Number.isSafeInteger(lease) || lease < 0)
       throw invalidCall(`Cannot put: lease is ${lease}, not the id of a lease`);
-    const command = { key: bytesOf(step.put), value: bytesOf(step.value), ifRevision: null, lease };
+    const command = { key: bytesOf(step.put), value: bytesOf(step.value, "value"), ifRevision: null, lease };
     return { kind: "write", operation: putOperation(command) };
   }
   if ("get" in step) return { kind: "get", operation: getOperation(bytesOf(step.get), latest) };
   if ("delete" in step) {
     return { kind: "write", operation: deleteOperation({ key: bytesOf(step.delete), ifRevision: null }) };
   }
-  if ("deleteRange" in step) return { kind: "write", operation: deleteRangeOperation(rangeOf(step.deleteRange)) };
+  if ("deleteRange" in step) return { kind: "write", operation: deleteRangeOperation(rangeToDelete(step.deleteRange)) };
   const query = { ...rangeOf(step.range), limit: null, keysOnly: false, revision: null };
   return { kind: "range", operation: rangeOperation(query, "linearizable") };
 }
@@ -139,10 +157,15 @@ function bytesOfSteps(steps: readonly Step[]): Uint8Array {
 }
 
 function comparisonOf(condition: TxnCondition): Comparison {
+  checkFields(condition, conditionShape, "condition");
+  onlyField(condition, ["key", "every"], "condition");
+  onlyField(condition, Object.keys(targets), "condition");
+  if ("exists" in condition && (typeof condition.exists !== "boolean" || "is" in condition))
+    throw invalidCall("Invalid condition: exists must be true or false, and cannot be combined with is");
   const about = comparedOf(condition);
   if ("exists" in condition) return { ...about, target: "version", relation: condition.exists ? ">" : "=", operand: 0 };
   const relation = condition.is ?? "=";
-  if ("value" in condition) return { ...about, target: "value", relation, operand: bytesOf(condition.value) };
+  if ("value" in condition) return { ...about, target: "value", relation, operand: bytesOf(condition.value, "value") };
   const [target, operand] =
     "version" in condition
       ? (["version", condition.version] as const)

@@ -22,6 +22,8 @@ export class KeepAlive {
   private cancelRenewal: (() => void) | null = null;
   private cancelLoss: (() => void) | null = null;
   private ended = false;
+  /** Why the cluster denied a renewal since the last confirmed one, such as an expired token; empty if it did not. */
+  private denial = "";
 
   /** The lease was granted, as `validity` says. */
   constructor(options: KeepAliveOptions) {
@@ -42,7 +44,7 @@ export class KeepAlive {
     const { timers, validity } = this.options;
     const now = timers.now();
     if (now >= validity.lostAt)
-      this.lose(`no renewal of its lease was confirmed for ${Math.round(validity.silentMs(now))} ms`);
+      this.lose(`no renewal of its lease was confirmed for ${Math.round(validity.silentMs(now))} ms${this.denial}`);
     return !this.ended;
   }
 
@@ -76,12 +78,15 @@ export class KeepAlive {
       await this.options.renew(timeoutMs);
     } catch (error) {
       if (!(error instanceof ProaError)) throw error;
+      const denied = [error.message, ...error.tried].find((text) => error.exit === 8 || text.includes("token"));
+      if (denied !== undefined) this.denial = ` (${denied})`;
       if (error.code === "LEASE_NOT_FOUND") this.lose("its lease is over");
       else if (error.code === "NO_SPACE") this.lose("its space was removed");
       else if (!this.ended) this.renewAt(timers.now() + validity.ttlMs * pauseShare);
       return;
     }
     if (this.ended) return;
+    this.denial = "";
     validity.confirm(sentAt);
     if (!this.check()) return; // the answer waited while this process was suspended
     this.watchForLoss();

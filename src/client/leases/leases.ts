@@ -17,6 +17,7 @@ import {
   revokeOperation,
 } from "./operations.ts";
 import { LeaseValidity } from "./validity.ts";
+import { checkFields, shapes } from "../arguments.ts";
 
 export interface GrantOptions extends CallOptions {
   /** How long the lease lasts unless it is renewed, in milliseconds: from 1000 to ten years. */
@@ -62,7 +63,9 @@ export class ClientLeases {
   constructor(private readonly ports: LeasePorts) {}
 
   /** Grants a lease; put keys on it with the `lease` of {@link Client.put}. */
-  async grant({ ttlMs, id, ...options }: GrantOptions): Promise<GrantedLease> {
+  async grant(options: GrantOptions): Promise<GrantedLease> {
+    checkFields(options, shapes.grant, "grant options");
+    const { ttlMs, id } = options;
     return this.ports.client.run(grantOperation(ttlMs, id === undefined ? 0 : checkedId(id)), options);
   }
 
@@ -73,6 +76,7 @@ export class ClientLeases {
 
   /** Ends it, and deletes its keys in one revision. Rejects with `LEASE_NOT_FOUND` where there is none. */
   async revoke(id: number, options: CallOptions = {}): Promise<Deleted> {
+    checkFields(options, shapes.call, "revoke options");
     const { revision, changed } = await this.ports.client.run(revokeOperation(checkedId(id)), options);
     return { ok: true, revision, deleted: changed };
   }
@@ -82,6 +86,7 @@ export class ClientLeases {
     id: number,
     options: CallOptions & { readonly start?: Bytes | undefined; readonly limit?: number | undefined } = {},
   ): Promise<LeasePage | null> {
+    checkFields(options, shapes.leases, "timeToLive options");
     const { start = "", limit = leasesPageMax } = options;
     const query = { id: checkedId(id), start: bytesOf(start), limit: checkedLimit(limit) };
     const { lease, keys, more } = await this.ports.client.run(leaseQueryOperation(query), options);
@@ -94,6 +99,7 @@ export class ClientLeases {
   async list(
     options: CallOptions & { readonly after?: number | undefined; readonly limit?: number | undefined } = {},
   ): Promise<LeasesPage> {
+    checkFields(options, shapes.leases, "list options");
     const { after = 0, limit = leasesPageMax } = options;
     const query = { after, limit: checkedLimit(limit) };
     const { count, leases, more } = await this.ports.client.run(leasesQueryOperation(query), options);
@@ -105,6 +111,7 @@ export class ClientLeases {
    * is closed. Rejects with `LEASE_NOT_FOUND` where there is none. `timeoutMs` is for the first renewal.
    */
   async keepAlive(id: number, options: KeepAliveCallOptions = {}): Promise<KeptLease> {
+    checkFields(options, shapes.keepAlive, "keepAlive options");
     const { client, clock, closing } = this.ports;
     const sentAt = clock.now();
     const granted = await this.renew(id, options);

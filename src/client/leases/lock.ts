@@ -71,7 +71,7 @@ export class Lock {
 /** Waits for the lock `name`. Rejects with a {@link NotAppliedError}, with WAIT_TIMEOUT when the time is over, and with the reason of the signal. */
 export async function takeLock(name: string, options: LockOptions, ports: LockPorts): Promise<Lock> {
   const { ttlMs = ttlMsDefault, holders = 1, value = "", onRenewed } = options;
-  const prefix = prefixOf(name);
+  const prefix = lockKeyPrefix(name);
   if (!(Number.isSafeInteger(holders) && holders > 0)) {
     throw invalidCall(`Cannot lock ${name}: ${holders} holders, not a whole number from 1`);
   }
@@ -90,8 +90,9 @@ export async function takeLock(name: string, options: LockOptions, ports: LockPo
   }
 }
 
-function prefixOf(name: string): string {
-  const bytes = bytesOf(name);
+/** The prefix of the keys in the queue of the lock `name`. */
+export function lockKeyPrefix(name: string): string {
+  const bytes = bytesOf(name, "lock name");
   if (bytes.length > 0 && bytes.length <= nameBytesMax) return `${lockPrefix}${percentEncode(bytes)}/`;
   throw invalidCall(`Cannot lock: the name has ${bytes.length} bytes, not from 1 to ${nameBytesMax}`);
 }

@@ -30,10 +30,12 @@ export interface LockPorts {
   readonly clock: ClientClock;
   /** Aborted when the client is closed. */
   readonly closing: AbortSignal;
+  /** The default timeout of the client. */
+  readonly timeoutMs: number;
 }
 
-/** How long a release may take; after that the lock ends with its lease. Milliseconds. */
-const releaseMs = 2000;
+/** A release gets the client's timeout, up to a third of the TTL, but at least this. Then the lock ends with its lease. */
+const releaseMsMin = 2000;
 
 /** A place in the queue of a lock: a key on a lease that is kept alive. */
 export class Place {
@@ -46,14 +48,16 @@ export class Place {
   private readonly loss = new AbortController();
   private readonly keepAlive: KeepAlive;
   private readonly closing: AbortSignal;
+  private readonly timeoutMs: number;
   private created = 0;
   private left: Promise<void> | null = null;
 
   private constructor(
     { key, lease, validity, name }: { key: string; lease: number; validity: LeaseValidity; name: string },
-    { client, clock, closing }: LockPorts,
+    { client, clock, closing, timeoutMs }: LockPorts,
   ) {
     this.key = key;
+    this.timeoutMs = timeoutMs;
     this.lease = lease;
     this.validity = validity;
     this.client = client;
@@ -86,7 +90,7 @@ export class Place {
       const { id: lease } = await client.run(grantOperation(ttlMs), limit.call);
       const validity = new LeaseValidity({ ttlMs, sentAt });
       place = new Place({ key: `${prefix}${lease}`, lease, validity, name }, ports);
-      const command = { key: bytesOf(place.key), value: bytesOf(value), ifRevision: 0, lease };
+      const command = { key: bytesOf(place.key), value: bytesOf(value, "value"), ifRevision: 0, lease };
       const { status, modRevision } = await client.run(putOperation(command), limit.call);
       place.created = modRevision;
       if (status === "ok") return place;
@@ -157,7 +161,10 @@ export class Place {
   leave(): Promise<void> {
     this.keepAlive.stop();
     this.closing.removeEventListener("abort", this.onClosing);
-    this.left ??= this.client.run(revokeOperation(this.lease), { timeoutMs: releaseMs }).then(
+    const timeoutMs = this.lost.aborted
+      ? releaseMsMin
+      : Math.max(releaseMsMin, Math.min(this.validity.ttlMs / 3, this.timeoutMs));
+    this.left ??= this.client.run(revokeOperation(this.lease), { timeoutMs }).then(
       () => undefined,
       (error: unknown) => {
         if (!(error instanceof ProaError && error.code === "LEASE_NOT_FOUND")) throw error;

@@ -14,6 +14,8 @@ import type { RpcRequest, RpcResponse } from "../../wire/mod.ts";
 import { pathInSpace } from "../space_path.ts";
 import { processSecurity } from "../security.ts";
 import type { Security } from "../security.ts";
+import { passingCodes } from "../call_errors.ts";
+import type { Failure } from "../retry.ts";
 
 /** The `readyState` of a WebSocket that can send: Node.js 20 has no `WebSocket.OPEN`. */
 const open = 1;
@@ -39,6 +41,8 @@ export interface RpcConnectionOptions {
   readonly security?: Security;
   /** What the connection says of its client, as `Authorization`; null: nothing. Default: as all requests of this process. */
   readonly authorization?: string | null;
+  /** Extra headers for each handshake. */
+  readonly headers?: () => Readonly<Record<string, string>>;
   /** The space that requests mean, which say group 0; null, and left out: `default`. */
   readonly space?: string | null | undefined;
 }
@@ -73,6 +77,10 @@ export class RpcConnection {
     });
   }
 
+  get isOpen(): boolean {
+    return this.socket?.readyState === open;
+  }
+
   /** Requests that are not answered yet. */
   get inFlight(): number {
     return this.calls.size;
@@ -80,9 +88,9 @@ export class RpcConnection {
 
   /**
    * Sends a request, connecting first where necessary. `done` is called exactly once, perhaps before this returns, no
-   * later than `timeoutMs` of the request from now. The body may be reused afterwards.
+   * later than `timeoutMs` of the request plus `travelMs` from now. The body may be reused afterwards.
    */
-  request(request: Omit<RpcRequest, "requestId">, done: (outcome: RpcOutcome) => void): void {
+  request(request: Omit<RpcRequest, "requestId">, done: (outcome: RpcOutcome) => void, travelMs = 0): void {
     if (this.closed) {
       done({ kind: "notSent", reason: "the connection was closed" });
       return;
@@ -90,7 +98,7 @@ export class RpcConnection {
     const startedAt = this.options.timers.now();
     const call: Call = {
       requestId: this.newRequestId(),
-      deadline: startedAt + request.timeoutMs,
+      deadline: startedAt + request.timeoutMs + travelMs,
       done,
       unsent: null,
       startedAt,
@@ -113,6 +121,7 @@ export class RpcConnection {
   close(): void {
     this.closed = true;
     this.disconnect("the connection was closed");
+    this.deadlines.clear(); // its timer would keep the process alive
   }
 
   private connect(): void {
@@ -144,7 +153,7 @@ export class RpcConnection {
     const { endpoint, timers, connectTimeoutMs, space = null, authorization = processAuthorization() } = this.options;
     const socket = openWebSocket(endpoint, pathInSpace("/rpc", space), {
       tls,
-      headers: authorizationHeaders(authorization),
+      headers: { ...authorizationHeaders(authorization), ...this.options.headers?.() },
     });
     socket.binaryType = "arraybuffer";
     this.socket = socket;
@@ -216,6 +225,13 @@ export class RpcConnection {
     while (this.calls.has(this.lastRequestId));
     return this.lastRequestId;
   }
+}
+
+/** A failed request in the terms of the retry rules. */
+export function failureOf(outcome: Exclude<RpcOutcome, { kind: "done" }>): Failure {
+  if (outcome.kind !== "refused") return outcome;
+  const { error } = outcome;
+  return { kind: "refused", error, isTransient: error.applied === "no" && passingCodes.has(error.code) };
 }
 
 /** What the node answered; or, as text, why its answer cannot be read. */

@@ -6,6 +6,7 @@ import { beginOnce, endOnce, writeOnce } from "../../wire/mod.ts";
 import type { RequestId } from "../../wire/mod.ts";
 import type { Operation } from "../operation.ts";
 import type { Route, RouteWaiter } from "./router.ts";
+import { Attempts, type RequestKind } from "../retry.ts";
 
 /** An operation, and the call that waits for its result. */
 export interface Call {
@@ -32,9 +33,6 @@ export const frameBytesMax = 256 * 1024;
 /** The node takes no more queries than this in one frame. */
 export const frameCallsMax = 1024;
 
-/** How many lost tries of a frame an error lists. */
-const lossesToldMax = 8;
-
 export interface FrameEvents {
   /** Called with each route that is found for it. */
   onRoute(frame: Frame, route: Route): void;
@@ -44,12 +42,10 @@ export interface FrameEvents {
 
 export class Frame implements RouteWaiter {
   readonly calls: Call[] = [];
-  /** How often it, or a call of it in an earlier frame, was refused or lost. */
-  tries = 0;
+  /** Includes the attempts of its calls in earlier frames. */
+  readonly attempts = new Attempts();
   /** The id under which its writes can be sent again when their outcome is unknown; null: they cannot. */
   id: RequestId | null = null;
-  /** Each try that was sent and may have taken effect: after one, only an answer under the same id is certain (rule C1). */
-  readonly lost: string[] = [];
   /** A copy of its commands, made when a call ends early, because the caller may then reuse its bytes. */
   private kept: Uint8Array | null = null;
   private bytes = 0;
@@ -76,9 +72,8 @@ export class Frame implements RouteWaiter {
     return this.calls.some(({ phase }) => phase !== "ended");
   }
 
-  /** Whether an earlier try may have taken effect. */
-  get isUncertain(): boolean {
-    return this.lost.length > 0;
+  get kind(): RequestKind {
+    return this.id === null ? this.first.kind : "identified";
   }
 
   hasRoomFor(bytes: number): boolean {
@@ -88,13 +83,13 @@ export class Frame implements RouteWaiter {
   add(call: Call): void {
     this.calls.push(call);
     this.bytes += call.inFlightBytes;
-    this.tries = Math.max(this.tries, call.tries);
+    this.attempts.count = Math.max(this.attempts.count, call.tries);
     call.frame = this;
   }
 
   /** Before it is sent: drops the calls that have ended, unless they may have been sent under this id before. */
   removeEnded(): void {
-    if (this.isUncertain) return;
+    if (this.attempts.isUncertain) return;
     this.kept = null;
     let kept = 0;
     for (const call of this.calls) if (call.phase !== "ended") this.calls[kept++] = call;
@@ -122,11 +117,6 @@ export class Frame implements RouteWaiter {
     const writer = new ByteWriter();
     for (const { operation } of this.calls) operation.encode(writer);
     this.kept = writer.take();
-  }
-
-  /** It was sent, and what came of it is not known. */
-  addLoss(reason: string): void {
-    if (this.lost.length < lossesToldMax) this.lost.push(reason);
   }
 
   onRoute(route: Route): void {

@@ -1,8 +1,4 @@
-/**
- * From many calls to few frames: what is called in one tick of the event loop leaves together, and what is refused is
- * tried again until its deadline. A write that was sent and not answered is sent again under its id, by which the store
- * knows it again (rule C1); without one it is never repeated (rule C2).
- */
+/** Batches the calls of one event loop tick into frames, and resends failed frames as retry.ts decides. */
 import { ByteReader } from "../../lib/byte_reader.ts";
 import { ByteWriter } from "../../lib/byte_writer.ts";
 import { Deadlines } from "../../lib/deadlines.ts";
@@ -10,22 +6,15 @@ import { CorruptError, ProaError } from "../../lib/errors.ts";
 import { RingQueue } from "../../lib/ring_queue.ts";
 import { defaultCommandLimits, onceProblem, readResult } from "../../wire/mod.ts";
 import type { RpcResponse } from "../../wire/mod.ts";
-import {
-  abortReason,
-  closedError,
-  damagedAnswer,
-  noNodeServes,
-  passingCodes,
-  unknownOutcome,
-  unreachable,
-} from "../call_errors.ts";
+import { abortReason, closedError, damagedAnswer, noNodeServes, unknownOutcome, unreachable } from "../call_errors.ts";
 import type { Operation } from "../operation.ts";
 import { outcomeError } from "../outcomes.ts";
-import type { RpcOutcome } from "./connection.ts";
+import { failureOf, type RpcOutcome } from "./connection.ts";
 import { Frame, frameBytesMax } from "./frame.ts";
 import type { Call } from "./frame.ts";
 import { RequestIds } from "./request_ids.ts";
 import type { ClientClock, Route, Router } from "./router.ts";
+import { attemptTimeoutMs, backoffMs, nodeTimeoutMsMax } from "../retry.ts";
 
 /** How long a call may take, and what may end it before. */
 export interface CallLimits {
@@ -44,10 +33,6 @@ export interface PipelineOptions {
 const flightBytesMax = 16 * 1024 * 1024;
 /** How long one node may keep from the others what they could answer as well, in milliseconds; doubles with each try. */
 const shareMs = 1000;
-/** The longest time that a node lets a request wait, in milliseconds. */
-const timeoutMsMax = 60_000;
-/** The pauses before a refused frame is sent again, in milliseconds. */
-const pauseMs = { first: 10, longest: 400 };
 
 export class Pipeline {
   private readonly options: PipelineOptions;
@@ -143,7 +128,7 @@ export class Pipeline {
       onRoute: (frame, route) => this.send(frame, route),
       onRefused: (frame, error) => {
         this.failAll(frame, ({ doing }) =>
-          frame.isUncertain ? unknownOutcome(doing, [...frame.lost, error.message]) : error,
+          frame.attempts.isUncertain ? unknownOutcome(doing, [...frame.attempts.lost, error.message]) : error,
         );
       },
     });
@@ -163,38 +148,39 @@ export class Pipeline {
     const count = frame.encode(writer);
     for (const call of frame.calls) if (call.phase === "waiting") call.phase = "sent";
     const request = { kind, consistency, hops: 0, group: 0, timeoutMs: this.answerTimeoutMs(frame), count };
+    const sentAt = this.options.clock.now();
     connection.request({ ...request, body: writer.peek() }, (outcome) => {
+      if (outcome.kind === "done") router.discovery.measure(this.options.clock.now() - sentAt);
       if ("response" in outcome) router.onAnswer(endpoint, outcome.response);
       this.onOutcome(frame, endpoint, outcome);
     });
   }
 
-  /** How long the answer may take: all the time there is, but what can be asked again elsewhere leaves time for that. */
-  private answerTimeoutMs({ deadline, first, tries, id }: Frame): number {
-    const remainingMs = deadline - this.options.clock.now();
-    const fairMs =
-      first.kind === "read"
-        ? Math.min(remainingMs, shareMs * 2 ** tries)
-        : id === null
-          ? remainingMs
-          : Math.min(remainingMs / 2, shareMs * 2 ** tries);
-    return Math.min(timeoutMsMax, Math.max(1, Math.ceil(fairMs)));
+  private answerTimeoutMs({ deadline, kind, attempts }: Frame): number {
+    const { clock, router } = this.options;
+    const { travelMs } = router.discovery;
+    const limits = { remainingMs: deadline - clock.now(), shareMs: shareMs * 2 ** attempts.count, travelMs };
+    return Math.min(nodeTimeoutMsMax, Math.max(1, Math.ceil(attemptTimeoutMs(kind, limits))));
   }
 
   private onOutcome(frame: Frame, endpoint: string, outcome: RpcOutcome): void {
-    switch (outcome.kind) {
-      case "done":
-        this.complete(frame, endpoint, outcome.response);
-        return;
-      case "refused":
-        this.onRefused(frame, endpoint, outcome);
-        return;
-      case "notSent":
-        this.retry(frame, endpoint, unreachable(frame.first.doing, `${endpoint}: ${outcome.reason}`));
-        return;
-      case "lost":
-        this.onLost(frame, endpoint, outcome.reason);
-    }
+    if (outcome.kind === "done") return this.complete(frame, endpoint, outcome.response);
+    const { router } = this.options;
+    const verdict = frame.attempts.after(frame.kind, endpoint, failureOf(outcome));
+    const error =
+      outcome.kind === "refused" ? outcome.error : unreachable(frame.first.doing, `${endpoint}: ${outcome.reason}`);
+    const isOverloaded = error.code === "OVERLOADED";
+    const isBatch = frame.calls.length > 1;
+    if (outcome.kind !== "refused") router.onFailure(endpoint, outcome.reason);
+    else if (verdict === "retry" && !isOverloaded) router.onFailure(endpoint, error.message);
+
+    if (verdict === "unknown") this.failAll(frame, ({ doing }) => unknownOutcome(doing, frame.attempts.lost));
+    else if (verdict === "fail") {
+      const isOneInvalid = isBatch && outcome.kind === "refused" && outcome.response.status === "invalid";
+      if (isOneInvalid) this.split(frame);
+      else this.failAll(frame, () => error);
+    } else if (frame.kind === "read" && (outcome.kind === "lost" || (isOverloaded && isBatch))) this.readAgain(frame);
+    else this.retry(frame, error);
   }
 
   private complete(frame: Frame, endpoint: string, { body, appliedIndex }: RpcResponse): void {
@@ -207,13 +193,14 @@ export class Pipeline {
       const result = readResult(new ByteReader(body));
       const problem = onceProblem(result.status);
       if (problem === null) this.settle(frame, new ByteReader(result.body ?? new Uint8Array()));
-      else if (frame.isUncertain) {
-        const tried = [...frame.lost, `${endpoint}: ${problem.message}`];
+      else if (frame.attempts.isUncertain) {
+        const tried = [...frame.attempts.lost, `${endpoint}: ${problem.message}`];
         this.failAll(frame, ({ doing }) => (problem.applied === "no" ? unknownOutcome(doing, tried) : problem));
       } else {
         // It has never been sent before, so nothing has happened: only its session was too old, or of another cluster.
         frame.id = this.ids?.renewed(appliedIndex) ?? null;
-        this.retry(frame, null, problem);
+        frame.attempts.count++;
+        this.retry(frame, problem);
       }
     } catch (error) {
       if (!(error instanceof CorruptError)) throw error;
@@ -234,33 +221,6 @@ export class Pipeline {
     }
   }
 
-  private onRefused(
-    frame: Frame,
-    endpoint: string,
-    { response: { status }, error }: Extract<RpcOutcome, { kind: "refused" }>,
-  ): void {
-    if (error.code === "OUTCOME_UNKNOWN" && frame.id !== null) this.onLost(frame, endpoint, error.message);
-    else if (frame.isUncertain && !passingCodes.has(error.code)) {
-      // What this try ended with says nothing of those before it.
-      this.failAll(frame, ({ doing }) => unknownOutcome(doing, [...frame.lost, `${endpoint}: ${error.message}`]));
-    } else if (status === "invalid" && frame.calls.length > 1) {
-      this.split(frame); // one of them spoils it
-    } else if (frame.first.kind === "read" && error.code === "OVERLOADED" && frame.calls.length > 1) {
-      this.readAgain(frame); // their answers may be too large together
-    } else if (status === "notApplied" && passingCodes.has(error.code)) {
-      this.retry(frame, error.code === "OVERLOADED" ? null : endpoint, error);
-    } else this.failAll(frame, () => error);
-  }
-
-  /** It was sent, and may have taken effect. */
-  private onLost(frame: Frame, endpoint: string, reason: string): void {
-    this.options.router.onFailure(endpoint, reason);
-    if (frame.first.kind === "read") return this.readAgain(frame);
-    frame.addLoss(`${endpoint}: ${reason}`);
-    if (frame.id === null) this.failAll(frame, ({ doing }) => unknownOutcome(doing, frame.lost));
-    else this.relaunch(frame);
-  }
-
   /** Sends the halves of a frame by themselves; nothing of it has taken effect. */
   private split(frame: Frame): void {
     const middle = frame.calls.length >> 1;
@@ -278,28 +238,21 @@ export class Pipeline {
     for (const call of frame.calls) {
       if (call.phase === "ended") continue;
       call.phase = "waiting";
-      call.tries = frame.tries + 1;
+      call.tries = frame.attempts.count;
       this.queue.push(call);
       this.takeOff(call);
     }
   }
 
-  /** This try has not taken effect: another one follows, elsewhere unless `failed` is null. */
-  private retry(frame: Frame, failed: string | null, refusal: ProaError): void {
-    if (failed !== null) this.options.router.onFailure(failed, refusal.message);
+  /** Sends the frame again after a pause. */
+  private retry(frame: Frame, refusal: ProaError): void {
     for (const call of frame.calls) {
-      if (call.phase === "sent" && !frame.isUncertain) call.phase = "waiting";
+      if (call.phase === "sent" && !frame.attempts.isUncertain) call.phase = "waiting";
       call.refusal = refusal;
     }
-    this.relaunch(frame);
-  }
-
-  private relaunch(frame: Frame): void {
     if (!frame.isWaiting) return;
     const { clock } = this.options;
-    const delayMs = Math.min(pauseMs.first * 2 ** frame.tries, pauseMs.longest);
-    frame.tries++;
-    clock.at(clock.now() + delayMs, () => {
+    clock.at(clock.now() + backoffMs(frame.attempts.count - 1), () => {
       this.launch(frame);
     });
   }
@@ -312,7 +265,7 @@ export class Pipeline {
     const { operation, refusal } = call;
     if (this.mayHaveLeft(call)) {
       this.fail(call, unknownOutcome(operation.doing, triedOf(call, "no answer in time")));
-    } else this.fail(call, refusal ?? noNodeServes(operation.doing, this.options.router.tried));
+    } else this.fail(call, refusal ?? noNodeServes(operation.doing, this.options.router.discovery.tried));
   }
 
   private abort(call: Call, signal: AbortSignal): void {
@@ -360,5 +313,5 @@ function onAbort(signal: AbortSignal, abort: () => void): () => void {
 
 /** What was tried to have `call` answered, `last` in the end. */
 function triedOf({ frame }: Call, last: string): readonly string[] {
-  return [...(frame?.lost ?? []), last];
+  return [...(frame?.attempts.lost ?? []), last];
 }

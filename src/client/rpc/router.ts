@@ -1,11 +1,13 @@
 /**
- * Which node a client talks to: the leader where it can be reached, else a node that knows one. Asks every endpoint that
- * it knows for its status, and asks again as soon as an answer or a broken connection says that something has changed.
+ * Chooses the RPC connection of a client: to the leader if it is reachable, otherwise to a node that knows a leader. Each
+ * round of discovery asks all known endpoints for their status in parallel.
  */
 import type { Timers } from "../../lib/deadlines.ts";
-import type { ProaError } from "../../lib/errors.ts";
+import { ProaError } from "../../lib/errors.ts";
 import type { RpcResponse } from "../../wire/mod.ts";
-import { refusalOf } from "../http/refusal.ts";
+import { Discovery } from "../discovery.ts";
+import { nodeTimeoutMsMax, pause } from "../retry.ts";
+import { diagnose } from "../http/refusal.ts";
 import { parseNodeReport } from "../node_status.ts";
 import type { NodeReport } from "../node_status.ts";
 import type { Security } from "../security.ts";
@@ -43,14 +45,10 @@ export interface RouteWaiter {
   onRefused(error: ProaError): void;
 }
 
-/** How long a connection may take to open, in milliseconds: below what a caller waits, so that another node can be asked. */
-const openMs = 1000;
-/** How long the endpoints may take to report their status, in milliseconds. It doubles with each survey that found no leader. */
+/** How long a round waits for statuses, in milliseconds. A status that arrives later counts in the next round. */
 const surveyMs = { first: 500, longest: 4000 };
 /** How long the other endpoints may contradict the first one that says that it leads, in milliseconds. */
 const objectionMs = 20;
-/** The pauses between surveys that found no leader, in milliseconds: an election takes a few of them. */
-const pauseMs = { first: 20, longest: 400 };
 
 const statusRequest = {
   kind: "status",
@@ -58,32 +56,29 @@ const statusRequest = {
   hops: 0,
   group: 0,
   count: 0,
+  timeoutMs: nodeTimeoutMsMax,
   body: new Uint8Array(),
 } as const;
 
-interface Report {
-  readonly endpoint: string;
+/** The status of a node that knows a leader, and the connection on which it arrived. */
+interface Candidate extends Route {
   readonly report: NodeReport;
-}
-
-/** The node that a survey found best. */
-interface Choice {
-  readonly endpoint: string;
-  /** The leader that it knows: perhaps itself. */
-  readonly leader: number;
-  readonly isLeader: boolean;
-  readonly appliedIndex: number;
+  readonly elapsedMs: number;
 }
 
 export class Router {
+  readonly discovery: Discovery;
   private readonly options: RouterOptions;
   private readonly connections = new Map<string, RpcConnection>();
-  /** Service ports that nodes named, by node id, as the latest survey found them. */
-  private servers: ReadonlyMap<number, string> = new Map();
-  private current: Choice | null = null;
+  /** The service addresses in the latest status of each endpoint. */
+  private readonly learned = new Map<string, readonly string[]>();
+  /** The cluster of the configured endpoints. Behind a tunnel, a learned address may lead to another cluster. */
+  private clusterId: string | null = null;
+  private current: Candidate | null = null;
+  private candidates: Candidate[] = [];
+  /** Ends the wait of the current round. */
+  private onLeaderFound: () => void = () => undefined;
   private readonly waiters = new Set<RouteWaiter>();
-  /** What each endpoint said when it was asked in vain. */
-  private readonly setbacks = new Map<string, string>();
   private searching = false;
   /** What asks for a status at the moment. */
   private readonly probes = new Set<RpcConnection>();
@@ -92,12 +87,13 @@ export class Router {
 
   constructor(options: RouterOptions) {
     this.options = options;
+    this.discovery = new Discovery(options.endpoints, options.clock);
   }
 
   /** Hands `waiter` a route, at once where one is known, else once a node is found that knows a leader. */
   seek(waiter: RouteWaiter): void {
     if (this.current !== null) {
-      waiter.onRoute(this.routeTo(this.current.endpoint));
+      waiter.onRoute(this.current);
       return;
     }
     this.waiters.add(waiter);
@@ -112,7 +108,7 @@ export class Router {
   /** An answer came over `endpoint` and names a leader: another one than before is looked for. */
   onAnswer(endpoint: string, { leader, appliedIndex }: Pick<RpcResponse, "leader" | "appliedIndex">): void {
     this.lastAppliedIndex = appliedIndex;
-    if (endpoint !== this.current?.endpoint || leader === this.current.leader) return;
+    if (endpoint !== this.current?.endpoint || leader === this.current.report.leader) return;
     if (leader === null) this.onFailure(endpoint, "it knows no leader");
     // The route stays good meanwhile, because every node hands writes on: the leader is only nearer.
     else if (!this.searching) void this.search();
@@ -120,13 +116,8 @@ export class Router {
 
   /** A request over `endpoint` came to nothing: the next one goes elsewhere, or here again once it has recovered. */
   onFailure(endpoint: string, reason: string): void {
-    this.setbacks.set(endpoint, reason);
+    this.discovery.setbacks.set(endpoint, { reason });
     if (endpoint === this.current?.endpoint) this.current = null;
-  }
-
-  /** What the endpoints said, one line each: for errors. */
-  get tried(): readonly string[] {
-    return [...this.setbacks].map(([endpoint, reason]) => `${endpoint}: ${reason}`);
   }
 
   /** Ends all requests in flight; nothing is routed any more. */
@@ -134,52 +125,46 @@ export class Router {
     this.closed = true;
     this.waiters.clear();
     for (const connection of this.connections.values()) connection.close();
-    for (const probe of this.probes) probe.close();
+    this.closeProbes();
   }
 
-  private routeTo(endpoint: string): Route {
-    let connection = this.connections.get(endpoint);
-    if (connection === undefined) {
-      connection = this.connectionTo(endpoint, openMs);
-      this.connections.set(endpoint, connection);
-    }
-    return { endpoint, connection };
-  }
-
-  private connectionTo(endpoint: string, connectTimeoutMs: number): RpcConnection {
-    const { clock: timers, security, authorization, space } = this.options;
-    return new RpcConnection({
-      endpoint,
-      timers,
-      connectTimeoutMs,
-      security,
-      space,
-      ...(authorization !== undefined && { authorization }),
-    });
-  }
-
-  /** Looks for a node until one is found or no request waits for one. */
+  /** Searches until a node is found, no request waits any more, or every endpoint rejects this client. */
   private async search(): Promise<void> {
     this.searching = true;
-    for (let round = 0; !this.closed; round++) {
-      const reports = await this.survey(Math.min(surveyMs.first * 2 ** round, surveyMs.longest));
-      const found = bestOf(reports);
-      if (found !== null) {
-        this.current = found;
-        this.lastAppliedIndex = found.appliedIndex;
-        break;
-      }
-      if (this.current !== null || !this.isAwaited()) break;
-      const refusal = reports.length > 0 ? null : await refusalOf(this.options.endpoints, this.options);
-      if (refusal !== null) {
-        for (const waiter of this.waiters) waiter.onRefused(refusal);
-        this.waiters.clear();
-        break;
-      }
-      await this.pause(Math.min(pauseMs.first * 2 ** round, pauseMs.longest));
-    }
+    const { setbacks } = this.discovery;
+    for (const [endpoint, { reason }] of setbacks) setbacks.set(endpoint, { reason }); // earlier verdicts may be outdated
+    const found = await this.discovery.search({
+      shareMs: surveyMs.first,
+      round: (shareMs) => this.survey(Math.min(shareMs, surveyMs.longest)),
+      remainingMs: () => (this.current === null && this.isAwaited() ? Infinity : 0),
+    });
+    if (found instanceof ProaError) {
+      for (const waiter of this.waiters) waiter.onRefused(found);
+      this.waiters.clear();
+    } else if (found !== null && !this.closed) this.adopt(found);
+    this.closeProbes();
     this.searching = false;
     this.release();
+  }
+
+  /** Keeps the probe's connection for requests, which saves a handshake, unless a connection is open already. */
+  private adopt(found: Candidate): void {
+    let connection = this.connections.get(found.endpoint);
+    if (connection?.isOpen !== true) {
+      connection?.close();
+      connection = found.connection;
+      this.probes.delete(connection);
+      this.connections.set(found.endpoint, connection);
+    }
+    this.current = { ...found, connection };
+    this.lastAppliedIndex = found.report.applied_index;
+    this.discovery.measure(found.elapsedMs, { isNewRoute: true });
+  }
+
+  private closeProbes(): void {
+    for (const probe of this.probes) probe.close();
+    this.probes.clear();
+    this.candidates = [];
   }
 
   private isAwaited(): boolean {
@@ -188,91 +173,85 @@ export class Router {
   }
 
   private release(): void {
-    if (this.current === null || this.closed) return;
+    if (this.closed) return;
     const waiters = [...this.waiters];
     this.waiters.clear();
     for (const waiter of waiters) if (waiter.isWaiting) this.seek(waiter);
   }
 
-  /** What the nodes say of themselves, as far as they answer within `timeoutMs`. */
-  private async survey(timeoutMs: number): Promise<readonly Report[]> {
-    const given = this.options.endpoints;
-    const asked = new Set([...given, ...this.servers.values()]);
-    const reports = await this.reportsOf([...asked], timeoutMs);
-    if (reports.length > 0) {
-      this.servers = new Map(reports.flatMap(({ report }) => report.servers.map(({ id, service }) => [id, service])));
+  /** One round. Returns the best node, or the error with which the cluster rejects this client. */
+  private async survey(waitMs: number): Promise<Candidate | ProaError | null> {
+    const known = (): readonly string[] => [...new Set([this.options.endpoints, ...this.learned.values()].flat())];
+    const asked = known();
+    if (this.candidates.length === 0) await this.probeAll(asked, waitMs);
+    if (bestOf(this.candidates)?.report.role !== "leader") {
+      await this.probeAll(
+        known().filter((endpoint) => !asked.includes(endpoint)),
+        waitMs,
+      );
     }
-    const unasked = [...this.servers.values()].filter((endpoint) => !asked.has(endpoint));
-    if (unasked.length === 0 || bestOf(reports)?.isLeader === true) return reports;
-    return [...reports, ...(await this.reportsOf(unasked, timeoutMs))];
+    return bestOf(this.candidates) ?? (this.discovery.isHopeless ? this.discovery.refusal : null);
   }
 
-  /** Ends early once a node says that it leads and no other has contradicted it for a moment. */
-  private reportsOf(endpoints: readonly string[], timeoutMs: number): Promise<readonly Report[]> {
+  /** Ends early once a node claims to lead and no other node has contradicted it for a moment. */
+  private async probeAll(endpoints: readonly string[], waitMs: number): Promise<void> {
+    if (this.closed) return;
     const { clock } = this.options;
-    const reports: Report[] = [];
-    return new Promise((resolve) => {
-      let missing = endpoints.length;
-      let cancel: (() => void) | null = null;
-      const end = (): void => {
-        cancel?.();
-        resolve([...reports]); // those that come too late change nothing any more
-      };
-      for (const endpoint of endpoints) {
-        void this.reportOf(endpoint, timeoutMs).then((report) => {
-          missing--;
-          if (report !== null) reports.push(report);
-          if (missing === 0) end();
-          else if (report?.report.role === "leader") cancel ??= clock.at(clock.now() + objectionMs, end);
-        });
-      }
-    });
+    const leaderFound = new Promise<void>((resolve) => (this.onLeaderFound = resolve));
+    const all = Promise.all(endpoints.map((endpoint) => this.probe(endpoint)));
+    await pause(clock, waitMs, { until: Promise.race([all, leaderFound]) });
+    await pause(clock, objectionMs, { until: all });
   }
 
-  /** Asks over a connection of its own: requests in flight on another must not end because a status is late. */
-  private reportOf(endpoint: string, timeoutMs: number): Promise<Report | null> {
-    return new Promise((resolve) => {
-      const probe = this.connectionTo(endpoint, timeoutMs);
-      this.probes.add(probe);
-      probe.request({ ...statusRequest, timeoutMs }, (outcome) => {
-        this.probes.delete(probe);
-        resolve(this.reportIn(endpoint, outcome));
-        probe.close();
-      });
+  /** Uses a new connection: a late status must not end the requests in flight on another one. */
+  private async probe(endpoint: string): Promise<void> {
+    const { clock, security, authorization, space, endpoints } = this.options;
+    const { setbacks } = this.discovery;
+    const connection = new RpcConnection({
+      endpoint,
+      timers: clock,
+      connectTimeoutMs: nodeTimeoutMsMax,
+      security,
+      space,
+      ...(authorization !== undefined && { authorization }),
     });
-  }
-
-  private reportIn(endpoint: string, outcome: RpcOutcome): Report | null {
-    if (outcome.kind !== "done") {
-      this.setbacks.set(endpoint, outcome.kind === "refused" ? outcome.error.message : outcome.reason);
-      return null;
+    this.probes.add(connection);
+    if (!setbacks.has(endpoint)) setbacks.set(endpoint, { reason: "no answer in time" });
+    const startedAt = clock.now();
+    const outcome = await new Promise<RpcOutcome>((resolve) => connection.request(statusRequest, resolve));
+    if (!this.probes.has(connection)) return; // the search is over
+    const elapsedMs = clock.now() - startedAt;
+    const report = this.reportIn(endpoint, outcome);
+    if (typeof report !== "string") {
+      setbacks.delete(endpoint);
+      this.candidates.push({ endpoint, connection, report, elapsedMs });
+      if (report.role === "leader" || elapsedMs > surveyMs.first) this.onLeaderFound();
+      return;
     }
+    connection.close();
+    const isUnexplained = outcome.kind !== "done" && endpoints.includes(endpoint) && elapsedMs < nodeTimeoutMsMax;
+    const setback = isUnexplained ? await diagnose(endpoint, this.options, surveyMs.first + 2 * elapsedMs) : null;
+    const isBetter = setback !== null && (outcome.kind === "notSent" || setback.isPermanent === true);
+    if (this.probes.delete(connection)) setbacks.set(endpoint, isBetter ? setback : { reason: report });
+  }
+
+  /** The status of a usable node, or the reason why the node is not usable. Learns the addresses in the status. */
+  private reportIn(endpoint: string, outcome: RpcOutcome): NodeReport | string {
+    if (outcome.kind !== "done") return outcome.kind === "refused" ? outcome.error.message : outcome.reason;
     const report = parseNodeReport(outcome.response.body);
-    const problem =
-      report === null ? "its status cannot be read" : report.leader === null ? "it knows no leader" : null;
-    if (problem === null) this.setbacks.delete(endpoint);
-    else this.setbacks.set(endpoint, problem);
-    return report === null ? null : { endpoint, report };
-  }
-
-  private pause(delayMs: number): Promise<void> {
-    const { clock } = this.options;
-    return new Promise((resolve) => {
-      clock.at(clock.now() + delayMs, resolve);
-    });
+    if (report === null) return "its status cannot be read";
+    if (this.options.endpoints.includes(endpoint)) this.clusterId = report.cluster_id;
+    if (report.cluster_id !== this.clusterId) return "it belongs to another cluster";
+    // A path prefix means a reverse proxy, which the client must not bypass.
+    const services = endpoint.includes("/") ? [] : report.servers.map(({ service }) => service);
+    if (report.role === "leader") this.learned.clear();
+    this.learned.set(endpoint, services);
+    return report.leader === null ? "it knows no leader" : report;
   }
 }
 
-/** The leader of the newest term, else a node that knows it; null where no node knows a leader. */
-function bestOf(reports: readonly Report[]): Choice | null {
-  let best: Choice | null = null;
-  let bestRank = -1;
-  for (const { endpoint, report } of reports) {
-    const isLeader = report.role === "leader";
-    const rank = report.term + (isLeader ? 0.5 : 0);
-    if (report.leader === null || rank <= bestRank) continue;
-    best = { endpoint, leader: report.leader, isLeader, appliedIndex: report.applied_index };
-    bestRank = rank;
-  }
-  return best;
+/** The leader of the newest term, otherwise a node that knows that leader. */
+function bestOf(candidates: readonly Candidate[]): Candidate | null {
+  const rank = ({ report }: Candidate): number => report.term + (report.role === "leader" ? 0.5 : 0);
+  return candidates.toSorted((a, b) => rank(b) - rank(a))[0] ?? null;
 }

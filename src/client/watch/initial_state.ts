@@ -2,7 +2,8 @@
 import type { KeyRange } from "../../wire/mod.ts";
 import type { RangePage } from "../keys/operations.ts";
 import type { ClientClock } from "../rpc/router.ts";
-import { isPassing, pauseBefore } from "./watch.ts";
+import { backoffMs, pause } from "../retry.ts";
+import { isPassing } from "./watch.ts";
 import type { WatchedRevision } from "./watch.ts";
 
 export interface StateRequest {
@@ -40,7 +41,7 @@ async function readPersistently(range: KeyRange, revision: number, request: Stat
       return await read(range, revision);
     } catch (error) {
       if (signal.aborted || !isPassing(error)) throw error;
-      await pauseBefore(tries, signal, clock);
+      await pause(clock, backoffMs(tries + 1), { signal });
     }
   }
 }

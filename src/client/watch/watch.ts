@@ -6,7 +6,8 @@ import type { Change, ChangesAnswer, ChangesPlace, ChangesQuery } from "../../wi
 import { abortReason, futureWatch, passingCodes } from "../call_errors.ts";
 import { KeyValue } from "../keys/key_value.ts";
 import { NotAppliedError, outcomeError } from "../outcomes.ts";
-import type { RpcOutcome } from "../rpc/connection.ts";
+import { Attempts, backoffMs, nodeTimeoutMsMax, pause } from "../retry.ts";
+import { failureOf, type RpcOutcome } from "../rpc/connection.ts";
 import type { ClientClock, Route, Router } from "../rpc/router.ts";
 
 /** One key that was changed. */
@@ -47,8 +48,8 @@ interface WatchPorts {
 const pollMs = 5000;
 /** The same for the first portion: so that the first mark of progress, or the reason why there will be nothing, comes soon. Milliseconds. */
 const firstPollMs = 100;
-/** The pauses before another node is asked, in milliseconds. */
-const pauseMs = { first: 20, longest: 1000 };
+/** Added to the measured network time before a poll counts as lost. Milliseconds. */
+const jitterMs = 500;
 
 export async function* watchRange(
   request: WatchRequest,
@@ -111,18 +112,21 @@ async function portion(
   const writer = new ByteWriter();
   writeChanges(writer, { ...request, from });
   const query = writer.take();
-  for (let tries = 0; ; tries++) {
-    const { endpoint, outcome } = await ask({ query, timeoutMs }, request.signal, router);
-    const answer = answerOf(outcome);
-    if (typeof answer !== "string") return answer;
-    router.onFailure(endpoint, answer);
-    await pauseBefore(tries, request.signal, clock);
+  for (const attempts = new Attempts(); ;) {
+    // A large response on a slow link needs more time than the latency suggests, so the allowance grows.
+    const travelMs = router.discovery.travelMs + Math.min(jitterMs * 2 ** attempts.count, nodeTimeoutMsMax);
+    const { endpoint, outcome } = await ask({ query, timeoutMs, travelMs }, request.signal, router);
+    if (outcome.kind === "done") return changesIn(outcome.response.body);
+    const verdict = attempts.after("read", endpoint, failureOf(outcome));
+    if (outcome.kind === "refused" && verdict !== "retry") throw outcomeError(outcome.error);
+    router.onFailure(endpoint, outcome.kind === "refused" ? outcome.error.message : outcome.reason);
+    await pause(clock, backoffMs(attempts.count), request);
   }
 }
 
 /** Asks one node. Rejects with the reason of `signal`, and where no node lets this client in. */
 function ask(
-  { query, timeoutMs }: { readonly query: Uint8Array; readonly timeoutMs: number },
+  { query, timeoutMs, travelMs }: { readonly query: Uint8Array; readonly travelMs: number; readonly timeoutMs: number },
   signal: AbortSignal,
   router: Router,
 ): Promise<{ readonly endpoint: string; readonly outcome: RpcOutcome }> {
@@ -135,11 +139,15 @@ function ask(
       isWaiting: true,
       onRoute({ endpoint, connection }: Route): void {
         const header = { kind: "watch", consistency: "stale", hops: 0, group: 0, timeoutMs, count: 1 } as const;
-        connection.request({ ...header, body: query }, (outcome) => {
-          signal.removeEventListener("abort", abort);
-          if ("response" in outcome) router.onAnswer(endpoint, outcome.response);
-          resolve({ endpoint, outcome });
-        });
+        connection.request(
+          { ...header, body: query },
+          (outcome) => {
+            signal.removeEventListener("abort", abort);
+            if ("response" in outcome) router.onAnswer(endpoint, outcome.response);
+            resolve({ endpoint, outcome });
+          },
+          travelMs,
+        );
       },
       onRefused(error: ProaError): void {
         signal.removeEventListener("abort", abort);
@@ -152,22 +160,12 @@ function ask(
   });
 }
 
-/** What was answered, all of it copied; or, as text, why another node has to be asked. Throws what would be the same everywhere. */
-function answerOf(outcome: RpcOutcome): ChangesAnswer | string {
-  switch (outcome.kind) {
-    case "done":
-      try {
-        return readChangesAnswer(outcome.response.body);
-      } catch (error) {
-        if (!(error instanceof CorruptError)) throw error;
-        throw new NotAppliedError("INTERNAL", `Cannot watch: the answer of the node is damaged: ${error.message}`);
-      }
-    case "refused":
-      if (passingCodes.has(outcome.error.code)) return outcome.error.message;
-      throw outcomeError(outcome.error);
-    case "notSent":
-    case "lost":
-      return outcome.reason;
+function changesIn(body: Uint8Array): ChangesAnswer {
+  try {
+    return readChangesAnswer(body);
+  } catch (error) {
+    if (!(error instanceof CorruptError)) throw error;
+    throw new NotAppliedError("INTERNAL", `Cannot watch: the response is malformed: ${error.message}`);
   }
 }
 
@@ -176,20 +174,4 @@ function eventOf({ key, state, previous }: Change): WatchEvent {
   const before = previous === null ? null : new KeyValue(own, previous.value.slice(), previous);
   if (state.version === 0) return { kind: "delete", key: own, now: null, previous: before };
   return { kind: "put", key: own, now: new KeyValue(own, state.value.slice(), state), previous: before };
-}
-
-/** Waits before another try, longer each time. Rejects only with the reason of `signal`. */
-export function pauseBefore(tries: number, signal: AbortSignal, clock: ClientClock): Promise<void> {
-  const delayMs = Math.min(pauseMs.first * 2 ** tries, pauseMs.longest);
-  return new Promise((resolve, reject) => {
-    const abort = (): void => {
-      cancel();
-      reject(abortReason(signal, "watch"));
-    };
-    const cancel = clock.at(clock.now() + delayMs, () => {
-      signal.removeEventListener("abort", abort);
-      resolve();
-    });
-    signal.addEventListener("abort", abort, { once: true });
-  });
 }

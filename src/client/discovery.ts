@@ -1,0 +1,76 @@
+/**
+ * The search for a node that can serve a request, over HTTP and over RPC: rounds with growing time limits, the last
+ * failure of each endpoint, and the measured latency. The transport decides what one round sends.
+ */
+import type { Timers } from "../lib/deadlines.ts";
+import type { ProaError } from "../lib/errors.ts";
+import { backoffMs, pause } from "./retry.ts";
+
+/** Why an endpoint did not serve a request. */
+export interface Setback {
+  readonly reason: string;
+  /** No server was there: the connection was refused, or the host is unknown. */
+  readonly isAbsent?: boolean;
+  /** The error that explains the failure, if the node or its certificate gave one. */
+  readonly refusal?: ProaError | undefined;
+  /** Waiting will not change the refusal. */
+  readonly isPermanent?: boolean;
+}
+
+export interface Search<T> {
+  /** The time limit for one endpoint in the first round. It doubles with each round. */
+  readonly shareMs: number;
+  /** Tries the endpoints once; null if none served. */
+  round(shareMs: number): Promise<T | null>;
+  /** How long the search may continue after `rounds` failed rounds; 0 ends it. */
+  remainingMs(rounds: number): number;
+}
+
+export class Discovery {
+  readonly setbacks = new Map<string, Setback>();
+  private latencyMs: number | null = null;
+
+  constructor(
+    private readonly endpoints: readonly string[],
+    private readonly clock: Timers,
+  ) {}
+
+  /** The result of the first successful round; null if the search ended without one. */
+  async search<T>(search: Search<T>): Promise<T | null> {
+    for (let rounds = 1; ; rounds++) {
+      const found = await search.round(search.shareMs * 2 ** (rounds - 1));
+      if (found !== null) return found;
+      const remainingMs = search.remainingMs(rounds);
+      if (remainingMs > 0) await pause(this.clock, Math.min(backoffMs(rounds), remainingMs));
+      if (remainingMs === 0 || search.remainingMs(rounds) === 0) return null;
+    }
+  }
+
+  /** Records a response time. The fastest response on a route counts, because slower ones include the node's work. */
+  measure(elapsedMs: number, { isNewRoute = false } = {}): void {
+    this.latencyMs = isNewRoute ? elapsedMs : Math.min(this.latencyMs ?? Infinity, elapsedMs);
+  }
+
+  /** The time to allow for a request and its response to cross the network. */
+  get travelMs(): number {
+    return 2 * (this.latencyMs ?? 0);
+  }
+
+  /** Whether every configured endpoint is absent or rejects this client permanently. */
+  get isHopeless(): boolean {
+    return this.endpoints.every((endpoint) => {
+      const setback = this.setbacks.get(endpoint);
+      return setback?.isAbsent === true || setback?.isPermanent === true;
+    });
+  }
+
+  /** The error of the last endpoint that gave one. */
+  get refusal(): ProaError | null {
+    return [...this.setbacks.values()].findLast(({ refusal }) => refusal !== undefined)?.refusal ?? null;
+  }
+
+  /** One line for each failed endpoint, for error messages. */
+  get tried(): readonly string[] {
+    return [...this.setbacks].map(([endpoint, { reason }]) => `${endpoint}: ${reason}`);
+  }
+}

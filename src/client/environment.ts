@@ -1,0 +1,50 @@
+/** Connection options from the variables and contexts that the CLI uses. */
+import { durationMs } from "../lib/duration.ts";
+import type { ConnectOptions } from "./calls.ts";
+import { givenCredentials, withContext } from "./contexts.ts";
+import type { Variables } from "./contexts.ts";
+import { splitEndpoints } from "./endpoints.ts";
+import { invalidCall } from "./outcomes.ts";
+
+export interface EnvironmentOptions extends ConnectOptions {
+  /** The saved context to use. Default: PROA_CONTEXT, or the current context. */
+  readonly context?: string;
+  /** Default: `process.env`. */
+  readonly env?: Variables;
+}
+
+/** Options override variables, and variables override the context. */
+export function optionsFromEnvironment(
+  { context, ...options }: Omit<EnvironmentOptions, "env">,
+  env: Variables,
+): ConnectOptions {
+  const variable = (name: string): string | undefined => env[`PROA_${name}`]?.trim() || undefined;
+  const [listed, timeout] = [variable("ENDPOINTS"), variable("TIMEOUT")];
+  const given = {
+    endpoints: options.endpoints ?? (listed === undefined ? undefined : splitEndpoints(listed)),
+    ca: options.tls?.ca ?? variable("CA"),
+    cert: options.tls?.cert ?? variable("CERT"),
+    key: options.tls?.key ?? variable("CERT_KEY"),
+    space: options.space ?? variable("SPACE"),
+    ...(options.credentials ?? givenCredentials(variable("USER"), env)),
+  };
+  const { endpoints, ca, cert, key, user, password, token, space } = withContext(given, { env, name: context });
+  const timeoutMs = options.timeoutMs ?? (timeout === undefined ? undefined : durationMs(timeout));
+  if (timeoutMs === null) throw invalidCall("Invalid PROA_TIMEOUT: expected a duration such as 150ms or 2s");
+  if (user !== undefined && password === undefined)
+    throw invalidCall(`Cannot connect as ${user}: PROA_PASSWORD is not set`);
+  const tls = {
+    ...(ca !== undefined && { ca }),
+    ...(cert !== undefined && { cert }),
+    ...(key !== undefined && { key }),
+  };
+  return {
+    ...options,
+    ...(endpoints !== undefined && { endpoints }),
+    ...(Object.keys(tls).length > 0 && { tls }),
+    ...(token !== undefined && { credentials: { token } }),
+    ...(user !== undefined && password !== undefined && { credentials: { user, password } }),
+    ...(space !== undefined && { space }),
+    ...(timeoutMs !== undefined && { timeoutMs }),
+  };
+}

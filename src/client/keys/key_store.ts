@@ -1,0 +1,27 @@
+/** The key operations of a client, as the helpers built on it see them. */
+import type {
+  CallOptions,
+  Condition,
+  ConditionFailed,
+  Deleted,
+  Hanging,
+  RangeOptions,
+  ReadOptions,
+  WatchOptions,
+  WatchSelection,
+  Written,
+} from "../calls.ts";
+import type { WatchedRevision } from "../watch/watch.ts";
+import type { Bytes, KeyValue } from "./key_value.ts";
+import type { Selection } from "./selection.ts";
+
+export type PutOptions = CallOptions & Hanging & Partial<Condition>;
+export type DeleteOptions = CallOptions & { readonly ifRevision?: number };
+
+export interface KeyStore {
+  get(key: Bytes, options?: ReadOptions): Promise<KeyValue | null>;
+  put(key: Bytes, value: Bytes, options?: PutOptions): Promise<Written | ConditionFailed>;
+  delete(key: Bytes, options?: DeleteOptions): Promise<Deleted | ConditionFailed>;
+  scan(selection: Selection, options?: RangeOptions): AsyncGenerator<KeyValue, void, void>;
+  watch(selection: WatchSelection, options?: WatchOptions): AsyncGenerator<WatchedRevision, void, void>;
+}

@@ -1,0 +1,57 @@
+/** Leader election among clients: a lock whose holder publishes a value that other clients can observe. */
+import { checkFields, shapes } from "../arguments.ts";
+import type { CallOptions } from "../calls.ts";
+import type { KeyStore } from "../keys/key_store.ts";
+import { bytesOf } from "../keys/key_value.ts";
+import type { KeyValue } from "../keys/key_value.ts";
+import { mirror } from "../watch/mirror.ts";
+import { lockKeyPrefix } from "./lock.ts";
+import type { Lock, LockOptions } from "./lock.ts";
+
+export interface Leader {
+  /** The value that the leader campaigned with. */
+  readonly value: string;
+  /** A fencing token, higher than that of every earlier leader. */
+  readonly token: number;
+}
+
+export class Election {
+  private readonly prefix: string;
+
+  /** Programs call `client.election`. */
+  constructor(
+    private readonly client: KeyStore & { lock(name: string, options: LockOptions): Promise<Lock> },
+    readonly name: string,
+  ) {
+    this.prefix = lockKeyPrefix(name);
+  }
+
+  /** Resolves when this client is the leader. Releasing the lock resigns; its `lost` signal reports lost leadership. */
+  async campaign(value: string, options: Pick<LockOptions, "ttlMs" | "timeoutMs" | "signal"> = {}): Promise<Lock> {
+    checkFields(options, shapes.campaign, "campaign options");
+    return this.client.lock(this.name, { ...options, value: bytesOf(value, "value") });
+  }
+
+  /** The current leader; null if there is no candidate. */
+  async leader(options: CallOptions = {}): Promise<Leader | null> {
+    const candidates: KeyValue[] = [];
+    for await (const item of this.client.scan({ prefix: this.prefix }, options)) candidates.push(item);
+    return leaderOf(candidates);
+  }
+
+  /** Yields the current leader, and then every change of leader. */
+  async *observe(options: Pick<CallOptions, "signal"> = {}): AsyncGenerator<Leader | null, void, void> {
+    checkFields(options, { signal: "object" }, "observe options");
+    let token: number | undefined = 0;
+    for await (const candidates of mirror(this.client, this.prefix, options.signal)) {
+      const leader = leaderOf(candidates);
+      if (leader?.token !== token) yield leader;
+      token = leader?.token;
+    }
+  }
+}
+
+function leaderOf(candidates: readonly KeyValue[]): Leader | null {
+  const [first] = candidates.toSorted((a, b) => a.createRevision - b.createRevision);
+  return first === undefined ? null : { value: first.text, token: first.createRevision };
+}

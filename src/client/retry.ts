@@ -1,0 +1,103 @@
+/**
+ * The retry rules of every request, over HTTP and over RPC. A request that was certainly not applied may be sent again. A
+ * write whose response was lost is sent again only under its request id (rule C1); otherwise its outcome is unknown
+ * (rule C2).
+ */
+import type { Timers } from "../lib/deadlines.ts";
+import type { ProaError } from "../lib/errors.ts";
+import { abortReason } from "./call_errors.ts";
+
+/** `identified`: a write with a request id, which the store applies at most once. */
+export type RequestKind = "read" | "write" | "identified";
+
+/** How one attempt failed. */
+export type Failure =
+  | { readonly kind: "notSent" | "lost"; readonly reason: string }
+  /** `isTransient`: the request was not applied, and may succeed later or on another node. */
+  | { readonly kind: "refused"; readonly error: ProaError; readonly isTransient: boolean };
+
+/** `fail`: report the node's error. `unknown`: report that the write may have been applied. */
+export type Verdict = "retry" | "fail" | "unknown";
+
+/** The longest timeout that a node accepts for one request. */
+export const nodeTimeoutMsMax = 60_000;
+/** How many lost attempts an error lists. */
+const lossesMax = 8;
+
+/** The failed attempts of one request. */
+export class Attempts {
+  count = 0;
+  /** One line for each attempt that may have been applied. */
+  readonly lost: string[] = [];
+
+  /** Whether an earlier attempt may have been applied. Only a result under the same id settles that. */
+  get isUncertain(): boolean {
+    return this.lost.length > 0;
+  }
+
+  /** Records a failed attempt and decides what happens next. */
+  after(kind: RequestKind, endpoint: string, failure: Failure): Verdict {
+    this.count++;
+    if (failure.kind === "refused") {
+      const isLost = kind === "identified" && failure.error.code === "OUTCOME_UNKNOWN";
+      if (!isLost && failure.isTransient) return "retry";
+      if (!isLost && !this.isUncertain) return "fail";
+      this.addLoss(`${endpoint}: ${failure.error.message}`);
+      return isLost ? "retry" : "unknown"; // rejecting this attempt says nothing about earlier ones
+    }
+    if (failure.kind === "notSent" || kind === "read") return "retry";
+    this.addLoss(`${endpoint}: ${failure.reason}`);
+    return kind === "identified" ? "retry" : "unknown";
+  }
+
+  private addLoss(line: string): void {
+    this.lost[Math.min(this.lost.length, lossesMax - 1)] = line;
+  }
+}
+
+/**
+ * How long to wait for the response to one attempt. A repeatable request gets `shareMs`, which leaves time to try another
+ * node, but never less than the measured `travelMs` of the network.
+ */
+export function attemptTimeoutMs(
+  kind: RequestKind,
+  {
+    remainingMs,
+    shareMs,
+    travelMs,
+  }: { readonly remainingMs: number; readonly shareMs: number; readonly travelMs: number },
+): number {
+  if (kind === "write") return remainingMs;
+  const fairMs = kind === "read" ? shareMs : Math.min(shareMs, remainingMs / 2);
+  return Math.min(remainingMs, Math.max(fairMs, travelMs));
+}
+
+/** The pause after `failures` consecutive failures, from 1. An election takes a few of the longest pauses. */
+export function backoffMs(failures: number): number {
+  return Math.min(10 * 2 ** failures, 400);
+}
+
+/** The random pause after a lost compare-and-set. */
+export function conflictPauseMs(conflicts: number): number {
+  return Math.random() * Math.min(2 ** conflicts, 64);
+}
+
+/** Resolves after `delayMs`, or earlier when `until` resolves. Rejects only with the reason of `signal`. */
+export function pause(
+  clock: Timers,
+  delayMs: number,
+  { signal, until }: { readonly signal?: AbortSignal | undefined; readonly until?: Promise<unknown> } = {},
+): Promise<void> {
+  return new Promise((resolve, reject) => {
+    const end = (): void => {
+      cancel();
+      signal?.removeEventListener("abort", end);
+      if (signal?.aborted === true) reject(abortReason(signal, "call"));
+      else resolve();
+    };
+    const cancel = clock.at(clock.now() + delayMs, end);
+    signal?.addEventListener("abort", end);
+    if (signal?.aborted === true) end();
+    void until?.then(end);
+  });
+}

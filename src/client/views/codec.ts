@@ -1,0 +1,88 @@
+/** Converts between stored bytes and typed values: text, or JSON that a schema validates. */
+import { wrongType } from "../arguments.ts";
+import { shownKey } from "../keys/key_text.ts";
+import type { KeyValue } from "../keys/key_value.ts";
+import { NotAppliedError } from "../outcomes.ts";
+
+/** The part of the Standard Schema interface that proa uses. Schemas of zod, Valibot and ArkType implement it. */
+export interface Schema<Input = unknown, Output = Input> {
+  readonly "~standard": {
+    readonly validate: (value: unknown) => Validation<Output> | Promise<Validation<Output>>;
+    readonly types?: { readonly input: Input; readonly output: Output } | undefined;
+  };
+}
+
+type Validation<Output> =
+  { readonly value: Output; readonly issues?: undefined } | { readonly issues: readonly Issue[] };
+
+interface Issue {
+  readonly message: string;
+  readonly path?: readonly (PropertyKey | { readonly key: PropertyKey })[] | undefined;
+}
+
+/** A value that was read or was to be written is not text, is not JSON, or does not match its schema. */
+export class ValidationError extends NotAppliedError {
+  constructor(
+    readonly key: Uint8Array,
+    reason: string,
+  ) {
+    super("INVALID_REQUEST", `Invalid value of ${shownKey(key)}: ${reason}`);
+  }
+}
+
+/** Both directions reject with a {@link ValidationError}. */
+export interface Codec<Output, Input> {
+  /** Returns the text to store, and the value that reading it will give. */
+  encode(key: Uint8Array, value: Input): Promise<{ readonly text: string; readonly value: Output }>;
+  decode(item: KeyValue): Promise<Output>;
+}
+
+export const textCodec: Codec<string, string> = {
+  encode: (key, value: unknown) =>
+    typeof value === "string"
+      ? Promise.resolve({ text: value, value })
+      : Promise.reject(new ValidationError(key, `expected a string, got ${typeof value}; json() stores other values`)),
+  decode: (item) => converted(item.key, () => item.text),
+};
+
+/** A write validates the value as it will be read back, so a field that JSON drops or changes is caught early. */
+export function jsonCodec<Output, Input>(schema: Schema<Input, Output> | undefined): Codec<Output, Input> {
+  if (schema !== undefined && !("~standard" in Object(schema))) throw wrongType("schema", "a Standard Schema", schema);
+  const parse = async (key: Uint8Array, text: string): Promise<Output> => {
+    const value = await converted(key, (): unknown => JSON.parse(text));
+    if (schema === undefined) return value as Output;
+    const result = await schema["~standard"].validate(value);
+    if (result.issues === undefined) return result.value;
+    throw new ValidationError(key, result.issues.map(issueText).join("; "));
+  };
+  return {
+    async encode(key, value) {
+      const text = await converted(key, () => JSON.stringify(value, rejectLossy));
+      return { text, value: await parse(key, text) };
+    },
+    decode: async (item) => parse(item.key, await textCodec.decode(item)),
+  };
+}
+
+/** `JSON.stringify` would silently turn these values into null, `{}` or nothing. */
+function rejectLossy(name: string, value: unknown): unknown {
+  const where = name === "" ? "" : `${name}: `;
+  if (typeof value === "number" && !Number.isFinite(value)) throw new TypeError(`${where}JSON cannot hold ${value}`);
+  if (name === "" && value === undefined) throw new TypeError("JSON cannot hold undefined");
+  const lossy = [Map, Set, Promise, Function, Uint8Array].find((type) => value instanceof type);
+  if (lossy !== undefined) throw new TypeError(`${where}JSON cannot hold a ${lossy.name}`);
+  return value;
+}
+
+function converted<T>(key: Uint8Array, convert: () => T): Promise<T> {
+  try {
+    return Promise.resolve(convert());
+  } catch (error) {
+    return Promise.reject(new ValidationError(key, error instanceof Error ? error.message : String(error)));
+  }
+}
+
+function issueText({ message, path = [] }: Issue): string {
+  const names = path.map((part) => String(typeof part === "object" ? part.key : part));
+  return names.length === 0 ? message : `${names.join(".")}: ${message}`;
+}

@@ -1,0 +1,121 @@
+/** A typed view of the keys under a prefix. */
+import { checkFields, wrongType } from "../arguments.ts";
+import type { CallOptions, ConditionFailed, Deleted, ReadOptions, Written } from "../calls.ts";
+import type { DeleteOptions, KeyStore, PutOptions } from "../keys/key_store.ts";
+import { bytesOf } from "../keys/key_value.ts";
+import type { KeyStamps, KeyValue } from "../keys/key_value.ts";
+import type { Updater } from "../keys/update.ts";
+import { mirror } from "../watch/mirror.ts";
+import { jsonCodec, ValidationError } from "./codec.ts";
+import type { Codec, Schema } from "./codec.ts";
+
+/** A key relative to the prefix of its view, with its decoded value. */
+export interface Entry<T> extends KeyStamps {
+  readonly key: string;
+  readonly value: T;
+}
+
+/** Receives the current value, or undefined for a missing key. Returning undefined leaves the key unchanged. */
+export type Update<Output, Input = Output> = (
+  current: Output | undefined,
+) => Input | undefined | Promise<Input | undefined>;
+
+export interface FollowOptions {
+  readonly signal?: AbortSignal | undefined;
+  /** If given, a state with an invalid value is reported here and skipped, instead of ending the loop. */
+  readonly onInvalid?: ((error: ValidationError) => void) | undefined;
+}
+
+/** Keys are relative to the prefix. Reads give `Output`; writes take `Input`, which differs if a schema has defaults. */
+export class View<Output, Input = Output> {
+  /** Programs call `client.prefix` or `client.json`. */
+  constructor(
+    private readonly client: { readonly store: KeyStore; readonly updater: Updater },
+    private readonly base: string,
+    private readonly codec: Codec<Output, Input>,
+  ) {}
+
+  /** A view of the keys under a longer prefix. */
+  prefix(prefix: string): View<Output, Input> {
+    return new View(this.client, this.full(prefix, "prefix"), this.codec);
+  }
+
+  /** A view of the same keys with JSON values. `schema` validates every read and write. */
+  json<O = unknown, I = O>(schema?: Schema<I, O>): View<O, I> {
+    return new View(this.client, this.base, jsonCodec(schema));
+  }
+
+  /** The value; undefined if the key does not exist, because null is a JSON value. */
+  async get(key: string, options?: ReadOptions): Promise<Output | undefined> {
+    return (await this.entry(key, options))?.value;
+  }
+
+  /** The value with its revisions; undefined if the key does not exist. */
+  async entry(key: string, options?: ReadOptions): Promise<Entry<Output> | undefined> {
+    const item = await this.client.store.get(this.full(key), options);
+    return item === null ? undefined : this.entryOf(item);
+  }
+
+  /** Takes the conditions and lease options of `client.put`. */
+  async put(key: string, value: Input, options?: PutOptions): Promise<Written | ConditionFailed> {
+    const full = bytesOf(this.full(key));
+    return this.client.store.put(full, (await this.codec.encode(full, value)).text, options);
+  }
+
+  async delete(key: string, options?: DeleteOptions): Promise<Deleted | ConditionFailed> {
+    return this.client.store.delete(this.full(key), options);
+  }
+
+  /** Changes a value atomically and returns the result. `change` runs again after a conflict. The key keeps its lease. */
+  async update(key: string, change: Update<Output, Input>, options: CallOptions = {}): Promise<Output | undefined> {
+    if (typeof change !== "function") throw wrongType("update", "a function", change);
+    const full = bytesOf(this.full(key));
+    const read = async (found: KeyValue | null): Promise<Output | undefined> =>
+      found === null ? undefined : this.codec.decode(found);
+    return this.client.updater.update<Output | undefined>(
+      full,
+      async (found) => {
+        const next = await change(await read(found));
+        return next === undefined ? { text: null, value: await read(found) } : this.codec.encode(full, next);
+      },
+      options,
+    );
+  }
+
+  /** All entries in key order, read at one revision. */
+  async *entries(options?: ReadOptions): AsyncGenerator<Entry<Output>, void, void> {
+    for await (const item of this.client.store.scan({ prefix: this.base }, options)) yield await this.entryOf(item);
+  }
+
+  /** Yields all values now and after every change. Each map is the state at one revision. */
+  async *follow(options: FollowOptions = {}): AsyncGenerator<ReadonlyMap<string, Output>, void, void> {
+    checkFields(options, { signal: "object", onInvalid: "function" }, "follow options");
+    const decoded = new WeakMap<KeyValue, Entry<Output>>();
+    for await (const items of mirror(this.client.store, this.base, options.signal)) {
+      const values = new Map<string, Output>();
+      try {
+        for (const item of items) {
+          const entry = decoded.get(item) ?? (await this.entryOf(item));
+          decoded.set(item, entry);
+          values.set(entry.key, entry.value);
+        }
+      } catch (error) {
+        if (!(error instanceof ValidationError) || options.onInvalid === undefined) throw error;
+        options.onInvalid(error);
+        continue;
+      }
+      yield values;
+    }
+  }
+
+  private full(key: unknown, what = "key"): string {
+    if (typeof key !== "string") throw wrongType(what, "a string", key);
+    return this.base + key;
+  }
+
+  private async entryOf(item: KeyValue): Promise<Entry<Output>> {
+    const { createRevision, modRevision, version, lease } = item;
+    const value = await this.codec.decode(item);
+    return { key: item.keyText.slice(this.base.length), value, createRevision, modRevision, version, lease };
+  }
+}

@@ -1,0 +1,29 @@
+/** Finds the endpoints of the user's running demo. */
+import { readFileSync } from "node:fs";
+import { isEndpoint, isNamedSecure } from "../client/endpoints.ts";
+import { demoEndpointsFile, type PathEnvironment } from "./paths.ts";
+
+export interface DemoServices {
+  readonly endpoints: readonly string[];
+  readonly isSecure: boolean;
+}
+
+/** What a running demo has written down; null when none runs, or when its file is not what a demo writes. */
+export function demoServices(env: PathEnvironment): DemoServices | null {
+  const path = demoEndpointsFile(env);
+  if (path === null) return null;
+  const lines = readIfPresent(path)
+    .split("\n")
+    .filter((line) => line !== "");
+  const endpoints = lines.map((line) => line.replace("https://", ""));
+  const isWhole = endpoints.length > 0 && endpoints.every(isEndpoint);
+  return isWhole ? { endpoints, isSecure: isNamedSecure(lines[0] ?? "") === true } : null;
+}
+
+function readIfPresent(path: string): string {
+  try {
+    return readFileSync(path, "utf8");
+  } catch {
+    return ""; // absent or unreadable: no demo of ours
+  }
+}
