@@ -51,7 +51,11 @@ export interface ClusterView {
 /** Which cluster the node at `service` belongs to; null when it does not say. */
 export async function clusterView(service: string, how: Manner = {}): Promise<ClusterView | null> {
   const answer = await get(service, "/api/status", how);
-  const status = answer === null ? null : parseJson(answer.body);
+  return answer === null ? null : clusterViewIn(parseJson(answer.body));
+}
+
+/** The same from a response to `GET /api/status`. */
+export function clusterViewIn(status: unknown): ClusterView | null {
   if (!isRecord(status)) return null;
   const { cluster_id: clusterId, cluster, servers } = status;
   if (typeof clusterId !== "string" || typeof cluster !== "string" || !Array.isArray(servers)) return null;

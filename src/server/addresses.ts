@@ -6,11 +6,11 @@ import type { Node } from "../node/mod.ts";
 import type { Server } from "../raft/mod.ts";
 import type { NodeSettings } from "./settings.ts";
 
-export function selfOf(node: Node, { id, servers }: NodeSettings): ServerAddress {
-  const self = node.servers.find((server) => server.id === id);
+export function selfOf(node: Node, settings: NodeSettings): ServerAddress {
+  const { id } = settings;
+  // The log of a joining node may end before the entry that adds it.
+  const self = [...node.servers, ...serversOf(settings)].find((server) => server.id === id);
   if (self !== undefined) return parseAddress(self);
-  const own = servers.find((server) => server.id === id);
-  if (own !== undefined) return own;
   throw notListed(id, node.servers);
 }
 

@@ -12,6 +12,7 @@ import { openDataDirectory, GroupCommitStorage } from "../storage/mod.ts";
 import { isLoopback, readClusterKey, type Transport } from "../transport/mod.ts";
 import { selfOf, parseAddress, addressesOf } from "./addresses.ts";
 import { openClientPorts } from "./client_ports.ts";
+import { PeerDiscovery } from "./peer_discovery.ts";
 import { checkClusters } from "./cluster_check.ts";
 import type { Breakable } from "./fault_injection.ts";
 import { newNode, newTransport, clusterIdOf } from "./new_node.ts";
@@ -71,13 +72,8 @@ export async function startNode(settings: NodeSettings, around: Surroundings): P
   const self = selfOf(node, settings);
   if (isOpen) warnOfOpenDoor(listen(), logger);
   if (process.platform === "darwin" && runtime.name === "bun") warnOfWeakSync(logger);
-  const meetPeers = (): void => {
-    const others = node.servers.filter((server) => server.id !== id);
+  const discovery = new PeerDiscovery(node, settings.join?.servers ?? [], (others) => {
     transport.setPeers(others.map((server) => ({ id: server.id, ...parseAddress(server).replicate })));
-  };
-  meetPeers();
-  node.onChange((group) => {
-    if (group === 0) meetPeers(); // the addresses are those of the cluster's members
   });
   await transport.listen();
   const serviceHere = listenAt(self.service, listenService);
@@ -85,6 +81,10 @@ export async function startNode(settings: NodeSettings, around: Surroundings): P
   const service = await openClientPorts(settings, parts, around);
   breakable?.orders.reload(); // what was ordered before this node could be told
   publish(settings, { self: addressesOf(self), listen: listen(), serviceHere }, logger);
+  discovery.start(service.context.router.http);
+  running.defer(() => {
+    discovery.stop();
+  });
   const { clusterId, cluster } = identity;
   running.defer(
     checkClusters({

@@ -1,7 +1,7 @@
 /** Many groups on the same nodes: founded, joined and dropped as the directory says, whatever each node missed of it. */
 import { describe, expect, test } from "bun:test";
 import { ByteWriter } from "../../src/lib/byte_writer.ts";
-import type { MembershipRequest } from "../../src/node/mod.ts";
+import type { GuardedOutcome, MembershipRequest, SpaceVoters } from "../../src/node/mod.ts";
 import type { GroupId, NodeId } from "../../src/raft/mod.ts";
 import { levelOf, type SpaceChange, writeLevel, writeSpaceChange } from "../../src/wire/mod.ts";
 import { serverOf, TestCluster, textOf } from "./cluster.ts";
@@ -43,6 +43,24 @@ class SpacesCluster extends TestCluster {
     const put = this.put(this.leader(group), key, value, group);
     this.until(() => put.end !== null);
     expect(put.end?.kind).toBe("applied");
+  }
+
+  /** One step of a removal. `meanwhile` runs after the spaces were surveyed and before the leader learns the result. */
+  removeNode(id: NodeId, meanwhile = (): void => undefined): GuardedOutcome | undefined {
+    const outcomes: GuardedOutcome[] = [];
+    const surveys: ((voters: SpaceVoters) => void)[] = [];
+    const change = { request: { kind: "remove", id }, plan: false } as const;
+    this.leader().changeClusterMembers({ ...change, survey: (done) => surveys.push(done) }, (end) =>
+      outcomes.push(end),
+    );
+    this.until(() => surveys.length > 0);
+    const reports: SpaceVoters[] = [];
+    for (const node of this.nodes) node.confirmSpaceVoters((report) => reports.push(report));
+    this.until(() => reports.length === this.nodes.length);
+    meanwhile();
+    surveys[0]?.(new Map(reports.flatMap((report) => [...report])));
+    this.until(() => outcomes.length > 0);
+    return outcomes[0];
   }
 
   hostsOf(group: GroupId): readonly NodeId[] {
@@ -271,6 +289,60 @@ describe("a space in which nothing happens rests (rule G3)", () => {
     cluster.until(() => put.end !== null);
     expect(put.end?.kind).not.toBe("applied");
   });
+});
+
+describe("the removal of a node (rule G5)", () => {
+  test("waits until a space has moved off its only voter", () => {
+    const cluster = new SpacesCluster({ nodes: 4 });
+    const [from = 0, to = 0] = [1, 2, 3].filter((id) => id !== cluster.leader().id);
+    const solo = cluster.create("solo", [from]);
+    cluster.putIn(solo, "key", "value");
+    expect(cluster.removeNode(from)).toMatchObject({ blockers: [{ space: "solo", reason: "pinned" }] });
+    cluster.crash(to);
+    cluster.changeSpaces({ kind: "change", id: solo, voters: [to] });
+    cluster.advance(1000);
+    expect(cluster.removeNode(from)).toMatchObject({ blockers: [{ reason: "moving" }] });
+    cluster.start(to);
+    cluster.advance(3000);
+    expect([cluster.removeNode(from)?.kind, cluster.removeNode(from)?.kind]).toEqual(["demoted", "changed"]);
+    cluster.crash(from);
+    expect(textOf(cluster.get(cluster.leader(solo), "key", "stale", solo))).toBe("value");
+    cluster.putIn(solo, "key", "again");
+  });
+
+  test("starts over if a space is created during its check", () => {
+    const cluster = new SpacesCluster({ nodes: 3 });
+    const { id } = cluster.follower();
+    cluster.putIn(cluster.create("all"), "key", "value");
+    expect(cluster.removeNode(id)?.kind).toBe("demoted");
+    cluster.advance(3000);
+    const change = { kind: "create", name: "late", founders: [id], voters: [id], quotaBytes: 0 } as const;
+    const writer = new ByteWriter();
+    writeSpaceChange(writer, change);
+    const outcome = cluster.removeNode(id, () => {
+      cluster.leader().write(0, { commands: writer.take(), count: 1 }, () => undefined);
+    });
+    expect(outcome).toMatchObject({ kind: "refused", reason: "changing" });
+  });
+});
+
+test("the leader of a space keeps its members while it cannot read default (rule G4)", () => {
+  const cluster = new SpacesCluster({ nodes: 5 });
+  const [from = 0, to = 0] = [1, 2, 3].filter((id) => id !== cluster.leader().id);
+  const pair = cluster.create("pair", [from, to]);
+  cluster.putIn(pair, "key", "value");
+  cluster.pause(to);
+  cluster.advance(5 * cluster.limits.electionTimeoutMs);
+  cluster.changeSpaces({ kind: "change", id: pair, voters: [to] });
+  cluster.advance(cluster.limits.electionTimeoutMs);
+  const others = [1, 2, 3, 4, 5].filter((id) => id !== from && id !== to);
+  for (const id of others) cluster.crash(id);
+  cluster.resume(to);
+  if (cluster.leader(pair).id !== from) cluster.leader(pair).transferLeader(pair, from, () => undefined);
+  cluster.advance(5000);
+  expect(cluster.node(from).status(pair)).toMatchObject({ role: "leader", members: { voters: [from, to] } });
+  for (const id of others) cluster.start(id);
+  cluster.until(() => cluster.node(to).status(pair).members.voters.length === 1);
 });
 
 describe("the leaders of spaces", () => {

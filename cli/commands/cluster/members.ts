@@ -98,6 +98,9 @@ export async function setVoters(ids: string, { plan }: PlanOption, context: Cont
   const change = await post({ set: votersIn(ids), plan }, `set the voters ${ids}`, context);
   if (plan) showPlan(change, context);
   else say(context, change, quorums(change));
+  const { learners } = change.after;
+  if (!plan && !change.changed && learners.length > 0)
+    context.output.note(`still members, as learners: ${learners.join(",")}; proa cluster remove ID removes one`);
 }
 
 function votersIn(ids: string): readonly number[] {

@@ -23,6 +23,8 @@ import {
   type RestoredGroup,
 } from "../../../src/storage/mod.ts";
 
+/** How the node is secured. A recovery must not bring it back with less. */
+const carriedFiles = ["security.json", "pki"];
 /** The cluster name of a node that is started without `--cluster`. */
 const clusterDefault = "proa";
 
@@ -50,12 +52,16 @@ export async function recoverNode({ data, servers, yes }: RecoverRequest, { runt
 
     lock ??= lockDirectory({ runtime, directory });
     const clusterId = randomBytes(16).toString("hex"); // two survivors never make the same cluster
-    const kept = replaceDirectory(directory, (fresh) => {
-      createRestoredDirectory({ runtime, directory: fresh }, clusterOfOne(survivor, spaces, { clusterId, self }));
-      if (process.platform !== "win32") return;
-      lock?.release(); // Windows renames no directory with an open file in it, nor one on which a node has started since
-      lock = null;
-    });
+    const kept = replaceDirectory(
+      directory,
+      (fresh) => {
+        createRestoredDirectory({ runtime, directory: fresh }, clusterOfOne(survivor, spaces, { clusterId, self }));
+        if (process.platform !== "win32") return;
+        lock?.release(); // Windows renames no directory with an open file in it, nor one on which a node has started since
+        lock = null;
+      },
+      carriedFiles,
+    );
     confirmDone(survivor, { data, directory, kept, clusterId, self, contents }, output);
   } finally {
     lock?.release();

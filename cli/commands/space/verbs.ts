@@ -44,6 +44,10 @@ export async function set(wishes: Wishes, context: Context): Promise<void> {
   if (Object.keys(body).length === 0) throw usageError("space set", "neither --quota nor --voters is given");
   const doing = `change the space ${name}`;
   const space = await changeRules(clientOf(context), { method: "PATCH", path: pathOf(name), doing, body });
+  if (space["moving"] === true)
+    context.output.note(
+      `the space ${name} is still moving: keep its old voters running, and see proa space show ${name}`,
+    );
   context.output.confirmation(
     space,
     `ok space ${name} voters=${votersText(asSpace(space))} quota=${quotaText(asSpace(space))}`,

@@ -1,14 +1,15 @@
 /** Changes the members of the cluster. */
 import { invalidRequest, ProaError } from "../../lib/errors.ts";
 import { sleep } from "../../lib/sleep.ts";
-import type { MembershipOutcome, MembershipRequest } from "../../node/mod.ts";
-import type { Membership, Server } from "../../raft/mod.ts";
+import type { GuardedOutcome, MembershipRequest, SpaceVoters } from "../../node/mod.ts";
+import type { Membership, NodeId, Server } from "../../raft/mod.ts";
 import { type Call, remainingMs } from "../call.ts";
+import { ownCaller } from "../access/access.ts";
 import { groupZero } from "../group.ts";
 import { nodeTimeoutMs } from "../limits.ts";
 import { operation } from "../operation.ts";
-import { membershipError } from "./membership_errors.ts";
-import { awaitSpacesAfter, awaitSpacesBefore } from "./spaces_in_way.ts";
+import { awaitSpaceVoters, surveyPauseMs, surveySpaceVoters } from "../spaces/space_voters.ts";
+import { blockedError, membershipError, spacesNamed } from "./membership_errors.ts";
 
 export interface MemberChange {
   readonly request: MembershipRequest;
@@ -29,23 +30,73 @@ export const addressPattern = /^(\[[0-9A-Fa-f:.]{1,253}\]|[^:[\]\s,;]{1,253}):[0
 
 const action = "change the members";
 
-/** Resolves once the new configuration is committed. */
+/** Resolves once the new configuration is committed in every space. A removed node holds nothing needed by then. */
 export const changeMembers = operation<MemberChange, MemberChangeResult>({
   action,
   need: "root",
   audit: ({ request, plan }) => (plan ? null : { event: "members", change: request }),
   forward: ({ request, plan }) => ({ path: "/v1/members", body: { [request.kind]: operandOf(request), plan } }),
   async run(call, wanted) {
-    if (wanted.request.kind === "add") checkServer(wanted.request.server);
-    await awaitSpacesBefore(call, wanted.request);
+    const { request, plan } = wanted;
+    const { node } = call.context;
+    if (request.kind === "add") checkServer(request.server);
+    if (request.kind === "set") checkMajorityStays(call, request.voters);
     const outcome = await changeWithRetries(call, wanted);
-    if (outcome.kind !== "changed" && outcome.kind !== "planned") throw membershipError(outcome, call.context.node);
-    const { before, after } = outcome;
-    const gone = before.voters.filter((id) => ![...after.voters, ...after.learners].includes(id));
-    if (outcome.kind === "changed") await awaitSpacesAfter(call, gone);
-    return { changed: outcome.kind === "changed", before: setsOf(before), after: setsOf(after) };
+    if (outcome.kind === "blocked") throw blockedError(outcome, node);
+    if (outcome.kind === "demoted") await removeDemoted(call, outcome.leaving);
+    // A repeated request waits too: the first one may have been interrupted before the spaces had followed.
+    const isInForce = outcome.kind === "changed" || (outcome.kind === "refused" && outcome.reason === "unchanged");
+    if (isInForce && !plan && (request.kind === "promote" || request.kind === "set"))
+      await awaitFollowers(call, "they keep trying: repeat the command to wait, and keep all nodes running until then");
+    if (!("after" in outcome)) throw membershipError(outcome, node);
+    return { changed: outcome.kind !== "planned", before: setsOf(outcome.before), after: setsOf(outcome.after) };
   },
 });
+
+/** The second half of a removal. If this node has demoted itself, the requests go to the next leader. */
+async function removeDemoted(call: Call, leaving: readonly NodeId[]): Promise<void> {
+  const { node, clock, router } = call.context;
+  const commands = leaving.map((id) => `proa cluster remove ${id} --timeout 1m`).join("; ");
+  const hint = `node ${leaving.join(", ")} is a learner now and may hold needed data: keep it running, and finish with: ${commands}`;
+  const deadline = clock.now() + nodeTimeoutMs(remainingMs(call));
+  await awaitFollowers(call, hint);
+  // This node goes last, because a removed node cannot forward requests.
+  for (const id of leaving.toSorted((a, b) => Number(a === node.id) - Number(b === node.id))) {
+    const next = { request: { kind: "remove", id }, plan: false } as const;
+    while (!node.view(groupZero).removed) {
+      try {
+        await changeMembers({ ...call, caller: ownCaller, forwardedTo: undefined }, next);
+        break;
+      } catch (cause) {
+        if (!(cause instanceof ProaError)) throw cause;
+        if (cause.exit !== 3 || clock.now() >= deadline || router.isStopping)
+          throw new ProaError("OUTCOME_UNKNOWN", `The removal is not finished. ${cause.message}`, { hint, cause });
+        await sleep(surveyPauseMs);
+      }
+    }
+  }
+}
+
+/** Waits for the spaces that use the voters of the cluster. */
+async function awaitFollowers(call: Call, hint: string): Promise<void> {
+  const late = await awaitSpaceVoters(call, ({ voters }) => voters === null);
+  if (late.length === 0) return;
+  const message = `The voters of the cluster have changed, but ${spacesNamed(late)} did not follow in time`;
+  throw new ProaError("OUTCOME_UNKNOWN", message, { hint });
+}
+
+/** Until a space has followed, it relies on its old voters. Most of them must be nodes that the operator keeps. */
+function checkMajorityStays({ context: { node } }: Call, wanted: readonly NodeId[]): void {
+  const following = node.spaces.list.find((space) => space.voters === null);
+  if (following === undefined || node.view(groupZero).role !== "leader") return;
+  const { voters } = node.status(groupZero).members;
+  const staying = voters.filter((id) => wanted.includes(id)).length;
+  if (2 * staying > voters.length || voters.length - staying === 1) return;
+  throw new ProaError("MEMBERSHIP_REFUSED", `Cannot ${action}: the space ${following.name} would lose its majority`, {
+    hint: "let fewer than half of the voters leave at a time, and add the new ones before",
+    final: true,
+  });
+}
 
 function operandOf(request: MembershipRequest): unknown {
   if ("server" in request) return request.server;
@@ -69,23 +120,23 @@ function setsOf({ voters, learners }: Membership): MemberSets {
   return { voters, learners };
 }
 
-/** How long a node that is needed and does not answer is waited for, and how often it is looked. Milliseconds. */
+/** How long to wait for a voter that does not respond: a busy node looks like a dead one at first. */
 const silenceMs = 1000;
 
-const lookMs = 100;
-
-/** A node that is busy for a moment does not answer, like one that is gone: the difference shows soon. */
-async function changeWithRetries(call: Call, wanted: MemberChange): Promise<MembershipOutcome> {
-  const leftMs = remainingMs(call) - Math.min(silenceMs, remainingMs(call) / 2);
+/** Retries while a needed voter is silent, or while spaces are still moving away from a leaving node. */
+async function changeWithRetries(call: Call, wanted: MemberChange): Promise<GuardedOutcome> {
+  const timeoutMs = remainingMs(call);
   for (;;) {
     const outcome = await change(call, wanted);
     const isSilence = outcome.kind === "refused" && outcome.reason === "quorumLost";
-    if (!isSilence || remainingMs(call) < leftMs) return outcome;
-    await sleep(lookMs);
+    const isMoving = outcome.kind === "blocked" && outcome.blockers.every(({ reason }) => reason !== "pinned");
+    const patienceMs = isMoving ? 0.8 * timeoutMs : Math.min(silenceMs, timeoutMs / 2);
+    if (!(isSilence || isMoving) || timeoutMs - remainingMs(call) > patienceMs) return outcome;
+    await sleep(surveyPauseMs);
   }
 }
 
-function change(call: Call, { request, plan }: MemberChange): Promise<MembershipOutcome> {
+function change(call: Call, wanted: MemberChange): Promise<GuardedOutcome> {
   const { clock, node } = call.context;
   const timeoutMs = remainingMs(call);
   return new Promise((resolve, reject) => {
@@ -100,7 +151,8 @@ function change(call: Call, { request, plan }: MemberChange): Promise<Membership
         ),
       );
     });
-    node.changeMembership(groupZero, request, { plan }, (outcome) => {
+    const survey = (done: (voters: SpaceVoters) => void): void => void surveySpaceVoters(call).then(done);
+    node.changeClusterMembers({ ...wanted, survey }, (outcome) => {
       cancel();
       resolve(outcome);
     });

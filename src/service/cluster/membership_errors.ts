@@ -1,6 +1,6 @@
 /** Why the members of the cluster were not changed, as errors for users. */
 import { ProaError } from "../../lib/errors.ts";
-import type { MembershipOutcome, NodeService } from "../../node/mod.ts";
+import type { GuardedOutcome, MembershipOutcome, NodeService } from "../../node/mod.ts";
 import { refusalError } from "../errors.ts";
 
 /** The error for a change that did not end well. */
@@ -22,6 +22,39 @@ export function membershipError(
     case "refused":
       return refusedError(outcome, node);
   }
+}
+
+/** The error for a removal that would strand a space. */
+export function blockedError(
+  { blockers, leaving }: Extract<GuardedOutcome, { kind: "blocked" }>,
+  { spaces }: NodeService,
+): ProaError {
+  const names = (wanted: string): readonly string[] =>
+    blockers.flatMap(({ space, reason }) => (reason === wanted ? [space] : []));
+  const refuse = (why: string, hint: string, final = false): ProaError =>
+    new ProaError("MEMBERSHIP_REFUSED", `Cannot change the members: ${why}`, { hint, final, passing: !final });
+  const [pinned] = names("pinned");
+  if (pinned !== undefined) {
+    const ids = leaving.filter((id) => spaces.named(pinned)?.voters?.includes(id));
+    const hint = `move it first: proa space set ${pinned} --voters IDS, or --voters all`;
+    return refuse(`node ${ids.join(", ")} is a voter of ${spacesNamed(names("pinned"))}`, hint, true);
+  }
+  if (names("unconfirmed").length > 0) {
+    return refuse(
+      `no leader of ${spacesNamed(names("unconfirmed"))} has confirmed that node ${leaving.join(", ")} is not needed`,
+      "start the nodes that are down; if a space has lost its majority for good, save it with proa snapshot save --space NAME --consistency stale, then proa space rm NAME",
+    );
+  }
+  return refuse(
+    `node ${leaving.join(", ")} still votes in ${spacesNamed(names("moving"))}`,
+    "the new voters must be up and catch up: see proa space ls, and repeat with a longer --timeout",
+  );
+}
+
+/** "the space a", or "the spaces a, b" with at most ten names. */
+export function spacesNamed(names: readonly string[]): string {
+  const more = names.length > 10 ? ` and ${names.length - 10} more` : "";
+  return `the space${names.length === 1 ? "" : "s"} ${names.slice(0, 10).join(", ")}${more}`;
 }
 
 function refusedError(

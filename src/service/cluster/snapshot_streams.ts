@@ -21,7 +21,8 @@ export class SnapshotStreams {
   /** A snapshot of what the node has applied now, or as soon as no entry is applied in part. Rejects with OVERLOADED, STOPPING or NO_LEADER. */
   async open(group = groupZero): Promise<SnapshotStream> {
     const { node, limits, clock } = this.options;
-    while (!this.stopped && node.view(group).isApplying) await nextTurn(clock);
+    while (!this.stopped && node.hosts(group) && node.view(group).isApplying) await nextTurn(clock);
+    if (!node.hosts(group)) throw new ProaError("NO_SPACE", "Cannot save a snapshot: the space has just been removed");
     if (this.stopped) throw refusalError("read", { reason: "stopping", leader: null }, node);
     if (this.streams.size >= limits.snapshotsMax) {
       throw new ProaError("OVERLOADED", `Cannot save a snapshot: this node is already sending ${limits.snapshotsMax}`, {
@@ -75,9 +76,14 @@ export class SnapshotStream {
     this.image = image;
     const name = group === groupZero ? cluster : `${cluster}-${spaceOf({ node, group })}`;
     this.fileName = `${name}-${revision}.snapshot`;
+    const contents = {
+      space: spaceOf({ node, group }),
+      otherSpaces: group === groupZero ? node.spaces.list.length : 0,
+      users: node.rules(group).users.size,
+    };
     const savedAt = new Date().toISOString();
     this.encoder = new SavedSnapshotEncoder(
-      { clusterId, cluster, nodeId, revision, keys, savedAt, version },
+      { clusterId, cluster, nodeId, revision, keys, savedAt, version, ...contents },
       meta,
       (bytes) => this.encoded.push(new Uint8Array(bytes)), // a copy: the encoder goes on in the same buffer
     );

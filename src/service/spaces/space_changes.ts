@@ -20,6 +20,7 @@ import { type Call, newestRevision, submit } from "../call.ts";
 import { agreeOnLevel } from "../cluster/level.ts";
 import { groupZero } from "../group.ts";
 import { operation } from "../operation.ts";
+import { awaitSpaceVoters } from "./space_voters.ts";
 
 /** What a client says of a space that is made or changed. */
 export interface SpaceWishes {
@@ -46,7 +47,8 @@ export async function createSpace(call: Call, name: string, wishes: SpaceWishes)
   return readSpaceId(result.body ?? new Uint8Array(4));
 }
 
-export async function changeSpace(call: Call, name: string, wishes: SpaceWishes): Promise<void> {
+/** Waits until the space has committed its new voters. Returns false if it is still moving at the deadline. */
+export async function changeSpace(call: Call, name: string, wishes: SpaceWishes): Promise<boolean> {
   const { id } = await newestSpace(call, name, "change");
   const refuse = (why: string, hint?: string): ProaError => invalidRequest(`change the space ${name}`, why, hint);
   await newestRevision({ ...call, caller: ownCaller }); // with the newest members
@@ -58,6 +60,7 @@ export async function changeSpace(call: Call, name: string, wishes: SpaceWishes)
     ...(voters !== undefined && { voters }),
     ...(quotaBytes !== undefined && { quotaBytes }),
   });
+  return voters === undefined || (await awaitSpaceVoters(call, (space) => space.id === id)).length === 0;
 }
 
 /** Removes the space with all that is in it. */

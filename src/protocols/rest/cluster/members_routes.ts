@@ -1,13 +1,15 @@
 /** The routes about the members of the cluster. */
 import { z } from "zod";
 import { invalidRequest, ProaError } from "../../../lib/errors.ts";
+import { authorize } from "../../../service/call.ts";
 import { addressPattern, changeMembers, type MemberChange } from "../../../service/cluster/members.ts";
 import { hasLeft, otherEndpoints } from "../../../service/errors.ts";
 import { groupZero } from "../../../service/group.ts";
 import { jsonOfBody } from "../../../service/request_bodies.ts";
+import { ownSpaceVoters } from "../../../service/spaces/space_voters.ts";
 import type { Handler } from "../request/exchange.ts";
 import { jsonResponse } from "../request/responses.ts";
-import { parseQuery } from "../request/target.ts";
+import { choiceParameter, parseQuery } from "../request/target.ts";
 
 const action = "change the members";
 const id = z.int().positive().max(0xffff_ffff);
@@ -22,15 +24,19 @@ export const changeBody = z.union([
   z.strictObject({ set: z.array(id).min(1).max(64), plan }),
 ]);
 
-/** `GET /v1/members`: as this node knows them; a removed node refuses, because its view is outdated. Never waits. */
-export const getMembers: Handler = ({ context, target }) => {
-  parseQuery(target.query, []);
+/** `GET /v1/members`: as this node knows them; a removed node refuses, because its view is outdated. */
+export const getMembers: Handler = async (exchange) => {
+  const { context, target } = exchange;
+  const withSpaces = choiceParameter(parseQuery(target.query, ["spaces"]), "spaces", ["led"]) === "led";
+  if (withSpaces) await authorize(exchange, "root");
   const { members, servers, leader, removed } = context.node.status(groupZero);
   if (removed) {
     const hint = `ask ${otherEndpoints(context.node).join(",")}`;
     throw new ProaError("REMOVED", `Cannot show the members: ${hasLeft}`, { hint });
   }
-  return jsonResponse(context, { status: 200 }, { leader, ...members, servers });
+  const led = withSpaces ? [...(await ownSpaceVoters(context.node))] : undefined;
+  const spaces = led?.map(([group, voters]) => ({ id: group, voters }));
+  return jsonResponse(context, { status: 200 }, { leader, ...members, servers, spaces });
 };
 
 /** `POST /v1/members`. Answers once the change is committed, or with what it would be. Only the leader can do it, so other nodes forward the request. */

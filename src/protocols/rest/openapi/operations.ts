@@ -254,7 +254,7 @@ export const operationDocs: Readonly<Record<string, OperationDoc>> = {
     errors: [400, 503, 504],
   },
   "GET /v1/snapshot": {
-    summary: "The whole store as one file, for proa snapshot restore",
+    summary: "A backup of the whole cluster, or of the space that the path names, for proa snapshot restore",
     query: { consistency: consistency("linearizable", "stale") },
     answers: { 200: [bytes] },
     errors: [400, 503],
@@ -267,6 +267,7 @@ export const operationDocs: Readonly<Record<string, OperationDoc>> = {
   },
   "GET /v1/spaces": {
     summary: "All spaces, default first: who has them, and how full they are",
+    query: { consistency: consistency("linearizable", "stale") },
     answers: { 200: [json(shapes.spaces)] },
     errors: [400, 503],
   },
@@ -294,6 +295,12 @@ export const operationDocs: Readonly<Record<string, OperationDoc>> = {
   },
   "GET /v1/members": {
     summary: "The members of the cluster, as this node knows them",
+    query: {
+      spaces: {
+        description: "adds the committed voters of the spaces that this node leads; needs the role root",
+        schema: { type: "string", enum: ["led"] },
+      },
+    },
     answers: { 200: [json(shapes.members)] },
     errors: [400, 503],
   },

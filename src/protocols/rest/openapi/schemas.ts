@@ -210,7 +210,12 @@ const membership = { voters: ids, outgoing: ids, learners: ids, learners_next: i
 const servers = z.array(z.object({ id: z.int(), replicate: text, service: text }));
 const shownMembers = z.object({ voters: ids, learners: ids });
 
-export const members = z.object({ leader: z.int().nullable(), ...membership, servers });
+export const members = z.object({
+  leader: z.int().nullable(),
+  ...membership,
+  servers,
+  spaces: z.array(z.object({ id: z.int(), voters: ids })).optional(),
+});
 export const membersChanged = z.object({ changed: z.boolean(), before: shownMembers, after: shownMembers });
 
 export const status = z.object({
@@ -295,6 +300,7 @@ export const space = z.object({
   name: text,
   id: z.int().describe("of its Raft group, as in the frames of /rpc; never used again"),
   quota_bytes: number.nullable().describe("what its keys and values may take before it refuses puts; null: no limit"),
+  moving: z.literal(true).optional().describe("the space did not commit its new voters within the timeout of a PATCH"),
   wanted_voters: ids.nullable().describe("null: the voters of the cluster, whichever they are"),
   voters: ids,
   leader: z

@@ -12,7 +12,7 @@ import { defaultSpace, type Space } from "../../../wire/mod.ts";
 import { bodyOf } from "../access/sign_in_routes.ts";
 import type { Exchange, Handler } from "../request/exchange.ts";
 import { jsonResponse } from "../request/responses.ts";
-import { decodedBytes, parseQuery } from "../request/target.ts";
+import { choiceParameter, decodedBytes, parseQuery } from "../request/target.ts";
 
 const voters = z.array(z.int().positive()).min(1).max(64).nullable();
 /** Bytes; 0: no limit. */
@@ -31,8 +31,9 @@ export const isSpacePath = (path: string): boolean =>
   path.startsWith(spacesPath) && !path.includes("/", spacesPath.length);
 
 export const getSpaces: Handler = async (exchange) => {
-  parseQuery(exchange.target.query, []);
-  await newestRevision({ ...exchange, caller: ownCaller });
+  const query = parseQuery(exchange.target.query, ["consistency"]);
+  if (choiceParameter(query, "consistency", ["linearizable", "stale"]) !== "stale")
+    await newestRevision({ ...exchange, caller: ownCaller });
   const { context } = exchange;
   const byName = context.node.spaces.list.toSorted((a, b) => (a.name < b.name ? -1 : 1));
   const spaces = await shown(exchange, [ofCluster, ...byName]);
@@ -58,8 +59,8 @@ export const patchSpace: Handler = async (exchange) => {
   const body = await bodyOf(exchange, spaceChangeBody, { action: `change the space ${name}`, example });
   if (body.voters === undefined && body.quota_bytes === undefined)
     throw invalidRequest(`change the space ${name}`, "the body names nothing to change", `send ${example}`);
-  await changeSpace(exchange, name, { voters: body.voters, quotaBytes: body.quota_bytes });
-  return answerSpace(exchange, name);
+  const isDone = await changeSpace(exchange, name, { voters: body.voters, quotaBytes: body.quota_bytes });
+  return answerSpace(exchange, name, isDone ? {} : { moving: true });
 };
 
 export const deleteSpace: Handler = async (exchange) => {
@@ -97,11 +98,11 @@ async function shown(
   return spaces.map((space) => told.get(space.id) ?? spaceJson(exchange, space));
 }
 
-async function answerSpace(exchange: Exchange, name: string): Promise<ServerResponse> {
+async function answerSpace(exchange: Exchange, name: string, extra = {}): Promise<ServerResponse> {
   const space = name === defaultSpace ? ofCluster : exchange.context.node.spaces.named(name);
   if (space === null) throw noSuchSpace(name, "show");
   const [json] = await shown(exchange, [space]);
-  return jsonResponse(exchange.context, { status: 200 }, json);
+  return jsonResponse(exchange.context, { status: 200 }, { ...json, ...extra });
 }
 
 function nameIn({ target }: Exchange): string {
