@@ -16,7 +16,11 @@ export interface ReadsPorts {
   readonly wake: () => void;
 }
 
+/** After this many response bytes, further reads wait for later turns, so that they cannot delay heartbeats for long. */
+const turnBytesMax = 64 * 1024 * 1024;
+
 export class Reads {
+  private turnBytes = 0;
   private readonly queue = new ReadQueue();
   private readonly answers = new ByteWriter(4096);
   private readonly committedAtStart: Index;
@@ -29,7 +33,9 @@ export class Reads {
   }
 
   add(request: ReadRequest, consistency: Consistency): void {
-    if (consistency === "stale" && this.hasReplayed) this.answer(request);
+    const hasRoom = request.count === 1 || this.turnBytes <= turnBytesMax;
+    if (!hasRoom) this.ports.wake();
+    if (consistency === "stale" && this.hasReplayed && hasRoom) this.answer(request);
     else if (this.queue.isFull(this.limits)) request.done(refuse(this.ports.raft.view, "overloaded"));
     else if (consistency === "stale") this.queue.addConfirmed(request, this.committedAtStart);
     else this.queue.add(request, { lease: consistency === "lease" });
@@ -46,6 +52,7 @@ export class Reads {
     const { raft, machine, onAnswered, wake } = this.ports;
     answers.reset();
     const end = begun === null ? machine.query(request.queries, answers) : begun(answers);
+    this.turnBytes += answers.length;
     switch (end) {
       case "answered":
         onAnswered(request.count);
@@ -81,13 +88,23 @@ export class Reads {
 
   /** Answers those whose index is applied. */
   onApplied(): void {
-    for (const request of this.queue.takeAnswerable(this.ports.machine.appliedIndex)) this.answer(request);
+    const { machine, wake } = this.ports;
+    for (const request of this.queue.takeAnswerable(machine.appliedIndex)) {
+      if (this.turnBytes <= turnBytesMax) this.answer(request);
+      else {
+        this.queue.addBegun(request, (answers) => machine.query(request.queries, answers));
+        wake();
+      }
+    }
   }
 
   /** Takes one more step of a long read, if there is one: to be called once in each turn. */
   goOn(): void {
+    this.turnBytes = 0;
     const first = this.queue.takeBegun();
-    if (first !== null) this.answer(first.request, first.begun);
+    if (first === null) return;
+    this.answer(first.request, first.begun);
+    this.ports.wake(); // more may be queued
   }
 
   /**

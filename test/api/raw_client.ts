@@ -30,7 +30,9 @@ export function sendRaw(port: number, bytes: Uint8Array, { ends = false, until }
 }
 
 /** A WebSocket to /rpc that reads its handshake and then nothing more. */
-export async function deafSocket(port: number): Promise<{ send(message: Uint8Array): void; destroy(): void }> {
+export async function deafSocket(
+  port: number,
+): Promise<{ send(message: Uint8Array): void; read(bytes: number): Promise<void>; destroy(): void }> {
   const socket = connect(port, "127.0.0.1");
   socket.on("error", () => undefined); // being dropped is what it is for
   socket.write(
@@ -41,6 +43,11 @@ export async function deafSocket(port: number): Promise<{ send(message: Uint8Arr
   socket.pause();
   return {
     send: (message) => void socket.write(clientFrame(message)),
+    read: (bytes) =>
+      new Promise((resolve) => {
+        let left = bytes;
+        socket.on("data", (chunk: Uint8Array) => (left -= chunk.length) <= 0 && resolve()).resume();
+      }),
     destroy: () => void socket.destroy(),
   };
 }

@@ -16,6 +16,8 @@ import {
   writePut,
   writeRange,
   writeRequestHeader,
+  writeTxn,
+  writeTxnQuery,
 } from "../../src/wire/mod.ts";
 import type { RpcRequest, RpcRequestHeader } from "../../src/wire/mod.ts";
 import { deafSocket } from "./raw_client.ts";
@@ -297,18 +299,37 @@ test("frames that are damaged anywhere never harm the node", () =>
     });
   }));
 
-test("a client that asks and does not listen is dropped", () =>
+test("a client that falls behind is paused, and gets every response when it reads again", () =>
+  withCluster(
+    1,
+    async (cluster) => {
+      await cluster.leader();
+      await withConnection(cluster.one, async (connection) => {
+        await ask(connection, puts(["large"], "v".repeat(1024 * 1024)));
+        const slow = await deafSocket(cluster.one.service.port);
+        for (let i = 0; i < 100; i++) slow.send(frame(gets(["large"])));
+        expect((await ask(connection, puts(["meanwhile"]))).kind).toBe("done");
+        await slow.read(100 * 1024 * 1024);
+        slow.destroy();
+        expect(cluster.one.service.counters.slowClientsClosed).toBe(0);
+      });
+    },
+    { unreadBytesMax: 2 * 1024 * 1024 },
+  ));
+
+test("a client is dropped if the unread responses to its writes exceed the limit", () =>
   withCluster(
     1,
     async (cluster) => {
       await cluster.leader();
       await withConnection(cluster.one, async (connection) => {
         expect((await ask(connection, puts(["large"], "v".repeat(1024 * 1024)))).kind).toBe("done");
+        const writer = new ByteWriter();
+        writeTxnQuery(writer, gets(["large"]).body);
+        writeTxn(writer, { compare: [], then: writer.take(), else: new Uint8Array() });
         const deaf = await deafSocket(cluster.one.service.port);
-        await until(() => {
-          deaf.send(frame(gets(["large"], "stale")));
-          return cluster.one.service.counters.slowClientsClosed > 0;
-        });
+        for (let i = 0; i < 50; i++) deaf.send(frame({ ...puts(["x"]), body: writer.peek() }));
+        await until(() => cluster.one.service.counters.slowClientsClosed > 0);
         deaf.destroy();
         expect((await ask(connection, puts(["after"]))).kind).toBe("done");
       });

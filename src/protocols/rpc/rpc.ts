@@ -3,6 +3,7 @@ import { unreachable } from "../../lib/assert.ts";
 import { ByteWriter } from "../../lib/byte_writer.ts";
 import { CorruptError, invalidRequest, ProaError } from "../../lib/errors.ts";
 import type { Logger } from "../../lib/logger.ts";
+import { reportInternalError } from "../../net/http/failure_boundary.ts";
 import type { ServerRequest, ServerWebSocket, WebSocketHandler, WebSocketReceiver } from "../../net/http/types.ts";
 import type { GroupId } from "../../raft/mod.ts";
 import { type Caller, stranger } from "../../service/access/caller.ts";
@@ -23,6 +24,7 @@ import {
   writeError,
   writeResponseHeader,
 } from "../../wire/mod.ts";
+import { PostponedReads } from "./postponed_reads.ts";
 
 const utf8 = new TextEncoder();
 
@@ -79,12 +81,20 @@ class RpcSession implements WebSocketReceiver {
   private readonly forwarded = new Map<string, Caller>();
   /** What waits for changes on this connection. */
   private readonly polls = new Set<{ cancel: () => void }>();
+  private readonly postponed: PostponedReads;
   private closed = false;
 
   constructor(socket: ServerWebSocket, options: RpcSession["options"], writer: ByteWriter) {
     this.socket = socket;
     this.options = options;
     this.writer = writer;
+    this.postponed = new PostponedReads(socket, options.context.limits.unreadBytesMax / 4, (request) => {
+      if (!this.closed) this.take(request);
+    });
+  }
+
+  drained(): void {
+    this.postponed.resume();
   }
 
   message(frame: Uint8Array): void {
@@ -92,7 +102,7 @@ class RpcSession implements WebSocketReceiver {
     const request = this.decode(frame);
     if (request === null) return;
     const group = this.groupOf(request);
-    if (group === null) void this.findGroup(request);
+    if (group === null) this.findGroup(request).catch((error: unknown) => reportInternalError("request", error));
     else this.take(group === request.group ? request : { ...request, group });
   }
 
@@ -174,27 +184,22 @@ class RpcSession implements WebSocketReceiver {
   }
 
   private poll(request: RpcRequest, caller: Caller): void {
-    const { requestId, kind, group, body, timeoutMs, hops } = request;
+    const { group, body, timeoutMs, hops } = request;
     const query = decodeQuery(body);
     if (query.kind !== "changes") {
       const error = invalidRequest("watch", `the query is a ${query.kind}`);
       this.end(request, { kind: "failed", error });
       return;
     }
-    // The receiver owns the frame, but a small query must not keep a large frame alive.
-    const kept = {
-      ...query,
-      start: new Uint8Array(query.start),
-      end: query.end === null ? null : new Uint8Array(query.end),
-    };
+
     const poll = { cancel: (): void => undefined };
     this.polls.add(poll);
     const { context } = this.options;
     const inSpace =
       group === groupZero ? context : { ...context, group, space: spaceOf({ node: context.node, group }) };
-    poll.cancel = watchChanges(inSpace, { query: kept, timeoutMs, caller, hops, label: labels.watch }, (outcome) => {
+    poll.cancel = watchChanges(inSpace, { query, timeoutMs, caller, hops, label: labels.watch }, (outcome) => {
       this.polls.delete(poll);
-      this.end({ requestId, kind, group }, outcome);
+      this.end(request, outcome);
     });
   }
 
@@ -217,12 +222,10 @@ class RpcSession implements WebSocketReceiver {
   }
 
   /** Counts a request that was understood, and answers it. */
-  private end(
-    { requestId, kind, group }: Pick<RpcRequest, "requestId" | "kind" | "group">,
-    outcome: ServiceOutcome,
-  ): void {
-    this.options.context.requests.addRpc(kind, statusOf(outcome));
-    this.respond({ requestId, group }, outcome);
+  private end(request: RpcRequest, outcome: ServiceOutcome): void {
+    if (this.postponed.postpones(request, outcome.kind === "done" ? outcome.body.length : 0)) return;
+    this.options.context.requests.addRpc(request.kind, statusOf(outcome));
+    this.respond(request, outcome);
   }
 
   private respond({ requestId, group }: Pick<RpcRequest, "requestId" | "group">, outcome: ServiceOutcome): void {

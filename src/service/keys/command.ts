@@ -1,9 +1,22 @@
 /** Submits one command on behalf of a call, at most once if the call has a request id. */
 import { ByteReader } from "../../lib/byte_reader.ts";
 import { ByteWriter } from "../../lib/byte_writer.ts";
-import { ProaError } from "../../lib/errors.ts";
-import { type CommandResult, fingerprintOf, onceProblem, readResult, writeOnce } from "../../wire/mod.ts";
+import { CorruptError, ProaError } from "../../lib/errors.ts";
+import {
+  CommandCursor,
+  type CommandResult,
+  decodeLease,
+  decodeTxn,
+  fingerprintOf,
+  onceProblem,
+  readGranted,
+  readResult,
+  readTxnResult,
+  type TxnOperationResult,
+  writeOnce,
+} from "../../wire/mod.ts";
 import { type Call, submit } from "../call.ts";
+import { reusedError } from "../errors.ts";
 
 /** Sends one command; the result is the caller's. Rejects as `submit` does, and with REQUEST_EXPIRED. */
 export async function submitCommand(call: Call, command: Uint8Array): Promise<CommandResult> {
@@ -17,7 +30,9 @@ export async function submitCommand(call: Call, command: Uint8Array): Promise<Co
   });
   const problem = onceProblem(status);
   if (problem !== null) throw problem;
-  return ownResult(new ByteReader(body ?? new Uint8Array(0)));
+  const result = ownResult(new ByteReader(body ?? new Uint8Array(0)));
+  if (fingerprint !== null && !canBeResultOf(command, result)) throw reusedError();
+  return result;
 }
 
 function send(call: Call, body: Uint8Array, fingerprint?: number): Promise<CommandResult> {
@@ -38,4 +53,25 @@ function withRepetition(error: unknown): unknown {
     tried,
     cause: error,
   });
+}
+
+/** A client's fingerprint can match the stored response to another kind of command, which no caller could decode. */
+function canBeResultOf(command: Uint8Array, result: CommandResult): boolean {
+  const cursor = new CommandCursor(command);
+  cursor.next();
+  const grants = cursor.kind === "lease" ? decodeLease(cursor.body()).kind !== "revoke" : cursor.ttlMs > 0;
+  if (result.status === "preconditionFailed") return cursor.kind === "put" || cursor.kind === "delete";
+  if (result.status !== "ok" || (cursor.kind !== "txn" && !grants)) return true;
+  if (result.body === undefined) return false;
+  try {
+    if (grants) return readGranted(result).id > 0;
+    const { succeeded, operations } = readTxnResult(result.body);
+    const branch = new CommandCursor(decodeTxn(cursor.body())[succeeded ? "then" : "else"]);
+    const matches = ({ kind }: TxnOperationResult): boolean =>
+      branch.next() && (branch.kind === "query") === (kind === "query" || kind === "omitted");
+    return operations.every(matches) && !branch.next();
+  } catch (error) {
+    if (error instanceof CorruptError) return false;
+    throw error;
+  }
 }

@@ -1,4 +1,5 @@
 /** The operations on keys. Each `encode` callback gets views of the response, and must copy the bytes that it keeps. */
+import { assert } from "../../lib/assert.ts";
 import { ByteWriter } from "../../lib/byte_writer.ts";
 import type { Consistency } from "../../node/mod.ts";
 import type { Index } from "../../raft/mod.ts";
@@ -23,7 +24,6 @@ import {
   writeTxn,
 } from "../../wire/mod.ts";
 import { type Call, query } from "../call.ts";
-import { reusedError } from "../errors.ts";
 import { submitCommand } from "./command.ts";
 
 type Read<Q> = Omit<Q, "kind"> & { readonly consistency: Consistency };
@@ -88,7 +88,6 @@ export async function runTransaction(
   const result = await submitCommand(call, writer.peek());
   const error = leaseError("run the transaction", result);
   if (error !== null) throw error;
-  // A client-supplied fingerprint can match the stored response to a request that was no transaction.
-  if (result.body === undefined) throw reusedError();
+  assert(result.body !== undefined, "the result of a transaction has no body");
   return { revision: result.revision, body: result.body };
 }

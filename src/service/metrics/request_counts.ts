@@ -23,6 +23,7 @@ interface Count {
 
 export class RequestCounts {
   private readonly http = new Map<string, Count>();
+  private readonly etcd = new Map<string, Count[]>();
   private readonly rpc = new Map<string, Count>();
 
   /** `route` is the path of a route as the table of routes has it; null: none. */
@@ -38,6 +39,17 @@ export class RequestCounts {
     const key = `${kind} ${status}`;
     const count = this.rpc.get(key) ?? begin(this.rpc, key, { kind, outcome: outcomes[status] });
     count.value++;
+  }
+
+  /** `method` comes from the table of etcd calls, for example `KV/Put`. `code` is a gRPC status code. */
+  addEtcd(method: string, code: number): void {
+    let byCode = this.etcd.get(method);
+    if (byCode === undefined) this.etcd.set(method, (byCode = []));
+    (byCode[code] ??= { labels: { method, code }, value: 0 }).value++;
+  }
+
+  get etcdSamples(): readonly Sample[] {
+    return [...this.etcd.values()].flat();
   }
 
   get httpSamples(): readonly Sample[] {
