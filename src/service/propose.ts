@@ -8,6 +8,7 @@ import { stranger } from "./access/caller.ts";
 import { groupZero, spaceOf } from "./group.ts";
 import type { ServiceRequest } from "./request.ts";
 import { quotaProblem } from "./spaces/quota.ts";
+import { capacityError } from "./alarms.ts";
 
 /** Returns the error that prevents the proposal; otherwise returns null, and the node calls `done`. */
 export function propose(
@@ -15,6 +16,8 @@ export function propose(
   { group, body, count, inFrame, isFromLeader, caller = stranger }: ServiceRequest,
   done: (outcome: WriteOutcome) => void,
 ): ProaError | null {
+  const alarm = node.health.blocking(group, body);
+  if (alarm !== null) return capacityError(alarm);
   const full = quotaProblem({ node, group }, body);
   if (full !== null) return full;
   const { rules } = access;

@@ -28,6 +28,7 @@ const reaches: Readonly<Record<string, Reach>> = {
     types: ["raft", "runtime", "tls"],
     builtins: ["node:net", "node:dns", "node:crypto", "node:fs"],
   },
+  health: { uses: ["lib", "raft", "wire"], types: ["node", ...ports], builtins: [] },
   faults: { uses: ["lib"], types: ["raft", "transport", "client", "wire"], builtins: [] },
   service: {
     uses: ["auth", "events", "http", "node", "wire", "lib", "client", "rest"],
@@ -51,7 +52,7 @@ const reaches: Readonly<Record<string, Reach>> = {
   },
   tls: { uses: ["http", "lib"], types: [], builtins: null },
   local: { uses: ["client", "storage", "wire", "lib", "tls"], types: ["runtime", "faults"], builtins: null },
-  ui: { uses: ["http"], types: ["rest", "events"], builtins: ["node:util", "node:zlib"] },
+  ui: { uses: ["lib", "http"], types: ["rest", "events"], builtins: ["node:util", "node:zlib"] },
   sim: { uses: ["events", "node", "raft", "kv", "wire", "storage", "transport", "lib"], types: [], builtins: [] },
 };
 
@@ -86,6 +87,11 @@ const exceptions: readonly { readonly from: RegExp; readonly to: RegExp; readonl
     to: /^src\/storage\/padded_snapshot\.ts$/,
     because: "what etcdctl saves is restored from, too",
   },
+  {
+    from: /^src\/service\/backup\//,
+    to: /^src\/storage\/mod\.ts$/,
+    because: "backups have the format that restores read",
+  },
   { from: /^cli\//, to: /^src\/(wire\/limits|node\/options)\.ts$/, because: "numbers, without what mod.ts loads" },
   { from: /^src\/runtime\//, to: /^(bun:sqlite|node:sqlite|bun:ffi)$/, because: "this is where runtimes differ" },
 ];
@@ -103,6 +109,7 @@ const packages: readonly { readonly name: string; readonly in: RegExp }[] = [
   { name: "smol-toml", in: /^cli\/(config|import)\// },
   { name: "yaml", in: /^cli\/(import|export)\// },
   { name: "sorted-btree", in: /^src\/kv\// },
+  { name: "s3mini", in: /^src\/service\/backup\/s3_target\.ts$/ },
   { name: "ws", in: /^src\/runtime\// },
   { name: "preact", in: /^src\/ui\/page\// },
   { name: "@preact/signals", in: /^src\/ui\/page\// },

@@ -20,7 +20,7 @@ export function spaceStatus({
   group,
   router,
 }: ServedGroup & { readonly router: Router }): Readonly<Record<string, unknown>> {
-  if (node.hosts(group)) return statusJson(node.status(group));
+  if (node.hosts(group)) return statusJson({ ...node.status(group), health: node.health.status() });
   const { term, leader, revision, appliedIndex } = router.viewOf(group);
   const none = { voters: node.whereIs(group), outgoing: [], learners: [], learners_next: [], retired: [] };
   return {

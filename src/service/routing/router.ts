@@ -46,6 +46,7 @@ import { LeaderConnections } from "./leader_connections.ts";
 import { PageReports } from "./page_reports.ts";
 import { type ForwardedRequest, type ForwardTarget, misdirected, PeerHttp, type PeerResponse } from "./peer_http.ts";
 import type { PeerLinks } from "./peer_links.ts";
+import { OutOfServiceError } from "../alarms.ts";
 
 export interface RouterOptions {
   readonly node: NodeService;
@@ -246,6 +247,7 @@ export class Router {
     const { request } = pending;
     const { group, body, count, consistency } = request;
     const { node, access } = this.options;
+    if (node.health.outOfService !== null) return this.fail(pending, new OutOfServiceError(node.health.outOfService));
     if (access.rules !== pending.rules) return this.end(pending, { kind: "policyChanged" });
     if (!node.hosts(group)) return this.forwardToHost(pending);
     pending.phase = "local";

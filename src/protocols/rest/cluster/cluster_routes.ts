@@ -3,12 +3,13 @@ import { z } from "zod";
 import { invalidRequest, ProaError } from "../../../lib/errors.ts";
 import { transferLeadership } from "../../../service/cluster/leadership.ts";
 import { spaceStatus } from "../../../service/cluster/status_json.ts";
-import { hasLeft, otherEndpoints } from "../../../service/errors.ts";
+import { otherEndpoints } from "../../../service/errors.ts";
 import { groupZero } from "../../../service/group.ts";
 import { jsonOfBody } from "../../../service/request_bodies.ts";
-import type { Exchange, Handler } from "../request/exchange.ts";
+import type { Handler } from "../request/exchange.ts";
 import { jsonResponse } from "../request/responses.ts";
 import { parseQuery } from "../request/target.ts";
+import { unreadyReason } from "../../../service/cluster/readiness.ts";
 
 /** `GET /api/status`. Never waits. */
 export const getStatus: Handler = ({ context, target }) => {
@@ -25,24 +26,14 @@ export const getLive: Handler = ({ context }) => {
 
 /** `GET /readyz`: whether a linearizable request could be served now. */
 export const getReady: Handler = ({ context }) => {
-  const reasons = unreadyReasons(context);
-  if (reasons.length === 0) return jsonResponse(context, { status: 200 }, { ok: true });
+  const reason = unreadyReason(context);
+  if (reason === null) return jsonResponse(context, { status: 200 }, { ok: true });
   const { node } = context;
   // A removed node never becomes ready again: it names the others.
   const elsewhere = node.view(context.group).removed ? { elsewhere: otherEndpoints(node) } : {};
   const answer = { status: 503, headers: { "retry-after": "1" } };
-  return jsonResponse(context, answer, { ok: false, reasons, ...elsewhere });
+  return jsonResponse(context, answer, { ok: false, reasons: [reason], ...elsewhere });
 };
-
-function unreadyReasons({ node, group, router }: Exchange["context"]): string[] {
-  const { ready, leader, removed } = node.view(group);
-  if (router.isStopping) return ["this node is stopping"];
-  if (removed) return [hasLeft];
-  if (ready) return [];
-  return [
-    leader === null ? "no leader is known" : `the leader, node ${leader}, has not committed an entry of its term yet`,
-  ];
-}
 
 const action = "transfer leadership";
 

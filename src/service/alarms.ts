@@ -1,0 +1,19 @@
+/** The errors with which alarms reject requests. They use existing codes, so that released clients handle them. */
+import type { Alarm } from "../lib/alarms.ts";
+import { ProaError } from "../lib/errors.ts";
+
+/** This node's data cannot be trusted. On the code STOPPING, clients move on to another node. */
+export class OutOfServiceError extends ProaError {
+  constructor({ kind, message }: Alarm) {
+    super("STOPPING", `This node is out of service (alarm ${kind}): ${message}`, {
+      hint: "use another node, and run proa node repair --data DIR on this node",
+    });
+  }
+}
+
+export function capacityError({ kind, message }: Alarm): ProaError {
+  const remedy = kind === "NOSPACE" ? "free disk space" : "raise the memory limit";
+  return new ProaError("QUOTA_EXCEEDED", `Cannot write (alarm ${kind}): ${message}`, {
+    hint: `delete keys or ${remedy}; the alarm then clears automatically`,
+  });
+}
