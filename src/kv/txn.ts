@@ -11,6 +11,7 @@ import {
   type KeyRange,
   missingBody,
   writeTxnOperationResult,
+  writeTxnCount,
 } from "../wire/mod.ts";
 import type { KeySpace } from "./key_space.ts";
 import { answerGet } from "./queries.ts";
@@ -45,7 +46,7 @@ export function* applyTxn(
   for (; operations.next(); count++) yield* branch.run(operations);
   const head = new ByteWriter();
   head.u8(succeeded ? 1 : 0);
-  head.u8(count);
+  writeTxnCount(head, count);
   head.bytes(branch.results.peek());
   return { status: "ok", changed: branch.changed, body: head.take() };
 }

@@ -16,7 +16,9 @@ import type { RouteOutcome } from "./routing/router.ts";
 export type Encode = (writer: ByteWriter) => void;
 
 /** What all merged calls have in common. */
-export type CallTemplate = Required<Pick<ServiceRequest, "kind" | "consistency" | "caller" | "label" | "timeoutMs">>;
+export type CallTemplate = Required<
+  Pick<ServiceRequest, "kind" | "consistency" | "caller" | "label" | "timeoutMs" | "hasOwnLimits">
+>;
 
 interface OpenBatch {
   readonly writer: ByteWriter;
@@ -125,6 +127,7 @@ export class Coalescer {
       count,
       body,
       waitsIfOverloaded: kind === "write" || count === 1,
+      hasOwnLimits: this.template.hasOwnLimits,
     };
   }
 }

@@ -25,7 +25,7 @@ export interface ServiceLimits {
   readonly heldRequestsMax: number;
   /** The same in bytes of commands and queries. */
   readonly heldBytesMax: number;
-  /** Watchers that may wait at once: each costs a look into the history at every new revision. */
+  /** Waiting polls per space, and watches per etcd port. An idle watch costs only memory. */
   readonly watchersMax: number;
   /** Clients that may follow the events of this node at once: each has every new event written for it. */
   readonly eventStreamsMax: number;
@@ -54,7 +54,7 @@ export const defaultServiceLimits: ServiceLimits = {
   unreadBytesMax: 32 * 1024 * 1024,
   heldRequestsMax: 20_000,
   heldBytesMax: 64 * 1024 * 1024,
-  watchersMax: 10_000,
+  watchersMax: 200_000,
   eventStreamsMax: 100,
   snapshotsMax: 4,
   snapshotPauseMsMax: 60_000,

@@ -9,15 +9,21 @@ import {
   type Refused,
   validateCommands,
   validateQueries,
+  commandCeilings,
 } from "../wire/mod.ts";
 import { checkRules } from "./access/policy_limits.ts";
 import { groupZero } from "./group.ts";
 import type { ServiceLimits } from "./limits.ts";
 import type { ServiceRequest } from "./request.ts";
 
+type Sizes = "native" | "ceilings";
+
 export class Validator {
   /** Indexed by feature level. Only the space `default` accepts commands that change the cluster. */
-  private readonly byLevel: { readonly cluster: CommandLimits; readonly spaces: CommandLimits }[] = [];
+  private readonly byLevel: Record<Sizes, { readonly cluster: CommandLimits; readonly spaces: CommandLimits }[]> = {
+    native: [],
+    ceilings: [],
+  };
 
   constructor(
     private readonly node: NodeService,
@@ -25,9 +31,15 @@ export class Validator {
   ) {}
 
   /** Why `request` is invalid at feature level `level`, which defaults to the agreed level; null if it is valid. */
-  check({ kind, body, count, group, isFromLeader }: ServiceRequest, level?: number): Refused | null {
+  check(
+    { kind, body, count, group, isFromLeader, hops, hasOwnLimits }: ServiceRequest,
+    level?: number,
+  ): Refused | null {
     if (isFromLeader === true) return null; // checked when it is proposed
-    const check = kind === "write" ? validateCommands(body, this.commandLimits(group, level)) : validateQueries(body);
+    // A forwarded request was checked against the limits of its protocol by the first node.
+    const sizes = hasOwnLimits === true || hops > 0 ? "ceilings" : "native";
+    const check =
+      kind === "write" ? validateCommands(body, this.commandLimits(group, sizes, level)) : validateQueries(body);
     if (!check.ok) return check;
     if (check.count !== count)
       return refused("INVALID_REQUEST", `Cannot ${kind}: the request announces ${count} and holds ${check.count}`);
@@ -43,16 +55,17 @@ export class Validator {
     return level;
   }
 
-  private commandLimits(group: GroupId, level = this.node.view(groupZero).level): CommandLimits {
-    let known = this.byLevel[level];
+  private commandLimits(group: GroupId, sizes: Sizes, level = this.node.view(groupZero).level): CommandLimits {
+    let known = this.byLevel[sizes][level];
     if (known === undefined) {
       const spaces = {
-        valueBytesMax: this.limits.valueBytesMax,
+        ...(sizes === "ceilings" ? commandCeilings : { valueBytesMax: this.limits.valueBytesMax }),
+
         comparesRanges: level >= levelOf.ranges,
         etcdCommands: level >= levelOf.etcd,
         origins: level >= levelOf.origins,
       };
-      this.byLevel[level] = known = { spaces, cluster: { ...spaces, level, checkRules } };
+      this.byLevel[sizes][level] = known = { spaces, cluster: { ...spaces, level, checkRules } };
     }
     return group === groupZero ? known.cluster : known.spaces;
   }

@@ -14,7 +14,7 @@ import { decodeQuery, queryProblem } from "./query_codec.ts";
 import { decodeRules } from "./rules_codec.ts";
 import { decodeCompact, decodeSettings, settingsProblem } from "./settings_codec.ts";
 import { decodeSpaceChange } from "./space_codec.ts";
-import { comparesRanges, decodeTxn, txnProblem, longComparisonCount } from "./txn_codec.ts";
+import { comparesRanges, decodeTxn, txnProblem } from "./txn_codec.ts";
 import { decodeRecordChanges } from "./records_codec.ts";
 
 /** The first byte of the payload of a `commands` entry. */
@@ -117,7 +117,8 @@ function txnBodyProblem(body: Uint8Array, limits: CommandLimits): Refused | null
   if (limits.comparesRanges !== true && comparesRanges(txn))
     return refused("UPGRADE_NEEDED", "Cannot compare ranges: the cluster has not agreed on that yet");
   const problem = txnProblem(txn, (operation) => commandProblem(operation, limits), limits.txnOperationsMax);
-  return problem ?? (txn.compare.length >= longComparisonCount && limits.etcdCommands !== true ? levelMissing : null);
+  if (problem !== null || limits.etcdCommands === true || limits.txnOperationsMax === undefined) return problem;
+  return txnProblem(txn, () => null) === null ? null : levelMissing; // Older builds know only the default limit.
 }
 
 /** What is wrong with the commands of a request with an id. */

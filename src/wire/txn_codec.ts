@@ -60,8 +60,8 @@ export interface TxnResult {
   readonly operations: readonly TxnOperationResult[];
 }
 
-/** From this count on, a u16 with the number of comparisons follows the u8. Requires the feature level `etcd`. */
-export const longComparisonCount = 255;
+/** From this count on, a u16 with the real count follows the u8. Requires the feature level `etcd`. */
+const longCount = 255;
 
 /** In the byte of the target. */
 const flagRange = 0x80;
@@ -76,13 +76,23 @@ export function writeTxn(
 ): void {
   refuse(countProblem("comparisons", compare.length, countMax));
   const body = new ByteWriter();
-  body.u8(Math.min(compare.length, longComparisonCount));
-  if (compare.length >= longComparisonCount) body.u16(compare.length);
+  writeTxnCount(body, compare.length);
   for (const comparison of compare) writeComparison(body, comparison);
   body.u32(then.length);
   body.bytes(then);
   body.bytes(otherwise);
   writeBodyCommand(writer, "txn", body.peek());
+}
+
+/** Appends the number of comparisons or of results. */
+export function writeTxnCount(writer: ByteWriter, count: number): void {
+  writer.u8(Math.min(count, longCount));
+  if (count >= longCount) writer.u16(count);
+}
+
+function readCount(reader: ByteReader): number {
+  const count = reader.u8();
+  return count === longCount ? reader.u16() : count;
 }
 
 /** Appends a get or range to a branch; `query` is what its own writer wrote. */
@@ -109,10 +119,7 @@ function writeComparison(writer: ByteWriter, comparison: Comparison): void {
 /** Throws {@link CorruptError} for anything that {@link writeTxn} could not have written. Limits are not checked. */
 export function decodeTxn(body: Uint8Array): Txn {
   const reader = new ByteReader(body);
-  const count = reader.u8();
-  const compare = Array.from({ length: count === longComparisonCount ? reader.u16() : count }, () =>
-    readComparison(reader),
-  );
+  const compare = Array.from({ length: readCount(reader) }, () => readComparison(reader));
   const then = reader.bytes(reader.u32());
   const otherwise = reader.bytes(reader.remaining);
   for (const branch of [then, otherwise]) {
@@ -223,7 +230,7 @@ export function readTxnResult(body: Uint8Array): TxnResult {
   const reader = new ByteReader(body);
   const branch = reader.u8();
   if (branch > 1) throw new CorruptError("a branch that is neither then nor else");
-  const operations = Array.from({ length: reader.u8() }, () => readOperationResult(reader));
+  const operations = Array.from({ length: readCount(reader) }, () => readOperationResult(reader));
   if (reader.remaining > 0) throw new CorruptError("bytes behind the end");
   return { succeeded: branch === 1, operations };
 }

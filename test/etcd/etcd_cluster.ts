@@ -4,6 +4,7 @@ import { type EtcdServer, startEtcdServer } from "../../src/protocols/etcd/mod.t
 import { decodeMessage, writeMessage } from "../../src/protocols/etcd/proto/binary.ts";
 import { DeleteRangeRequest, DeleteRangeResponse } from "../../src/protocols/etcd/proto/kv_messages.ts";
 import type { Fields, MessageOf, MessageType } from "../../src/protocols/etcd/proto/schema.ts";
+import type { EtcdOptions } from "../../src/protocols/etcd/settings.ts";
 import { GrpcClient, type GrpcError, type OpenCall } from "../../src/net/http2/mod.ts";
 import { ByteWriter } from "../../src/lib/byte_writer.ts";
 import { silentLogger } from "../../src/lib/logger.ts";
@@ -36,6 +37,11 @@ export class EtcdClient {
     [request, response]: readonly [MessageType<Q>, MessageType<S>],
   ): EtcdStream<Q, S> {
     return new EtcdStream(this.grpc, `/${path}`, request, response);
+  }
+
+  /** A new connection to the same node that sends `metadata` with every call. */
+  with(metadata: Readonly<Record<string, string>>): Promise<EtcdClient> {
+    return EtcdClient.connect(Number(new URL(this.url).port), metadata);
   }
 
   close(): void {
@@ -128,6 +134,7 @@ export async function withEtcd(
     client: EtcdClient,
     all: { readonly cluster: ServiceCluster; readonly clients: readonly EtcdClient[] },
   ) => Promise<void>,
+  settings: EtcdOptions = {},
 ): Promise<void> {
   const cluster = await ServiceCluster.start(size);
   const servers: EtcdServer[] = [];
@@ -142,6 +149,7 @@ export async function withEtcd(
           logger: silentLogger,
           hostname: "127.0.0.1",
           port: 0,
+          settings,
         },
         ...{ address: "127.0.0.1:2379", allowedHosts: [], spareDescriptors: 1000 },
       });

@@ -36,6 +36,16 @@ test("each space has keys, leases and revisions of its own, also at a node that 
         expect(await txn(client, { then: [opPut("k", "txn", { prev_kv: true })] })).toBe(`then, put over k=${url}`);
         const { events } = await watch.next();
         expect(events.map(({ kv }) => [text(kv?.value), kv?.mod_revision])).toEqual([["txn", revision + 1]]);
+        const lease = 2n ** 60n + BigInt(revision);
+        await client.call("etcdserverpb.Lease/LeaseGrant", [LeaseGrantRequest, LeaseGrantResponse], {
+          TTL: 60,
+          ID: lease,
+        });
+        await put(client, "k", "txn", { lease });
+        expect((await watch.next()).events).toMatchObject([{ kv: { lease } }]);
+        await put(client, "unwatched", "");
+        watch.send({ progress_request: {} });
+        expect(await watch.next()).toMatchObject({ watch_id: -1, header: { revision: revision + 3 } });
         watch.cancel();
         await client.call("etcdserverpb.KV/Compact", [CompactionRequest, CompactionResponse], { revision });
         await client.call("etcdserverpb.Lease/LeaseGrant", [LeaseGrantRequest, LeaseGrantResponse], { TTL: 60, ID: 0 });
@@ -48,7 +58,10 @@ test("each space has keys, leases and revisions of its own, also at a node that 
         headers: { "proa-space": "a" },
         body: JSON.stringify({ key: btoa("k") }),
       });
-      expect(await gateway.json()).toMatchObject({ count: "1" });
+      expect(await gateway.json()).toMatchObject({
+        count: "1",
+        kvs: [{ lease: expect.stringMatching(/^\d{19}$/) as string }],
+      });
     }
     const [usual] = clients;
     if (usual === undefined) throw new Error("no client");

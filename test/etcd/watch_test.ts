@@ -8,7 +8,7 @@ import {
   WatchResponse,
 } from "../../src/protocols/etcd/proto/kv_messages.ts";
 import { all, bytes, type EtcdClient, type EtcdStream, onEtcd, text, withEtcd } from "./etcd_cluster.ts";
-import { put, remove } from "./kv_calls.ts";
+import { put, remove, range } from "./kv_calls.ts";
 import { until } from "../api/service_cluster.ts";
 
 type Stream = EtcdStream<(typeof WatchRequest)["fields"], (typeof WatchResponse)["fields"]>;
@@ -113,7 +113,7 @@ test(
   "all events of a revision come in one answer, or in marked fragments",
   () =>
     withEtcd(1, async (client, { cluster }) => {
-      const value = "v".repeat(400_000);
+      const value = "v".repeat(600_000);
       for (const key of ["a", "b", "c", "d"]) await put(client, key, value);
       const stream = watches(client);
       watch(stream, { prev_kv: true });
@@ -133,3 +133,99 @@ test(
     }),
   60_000,
 );
+
+const compact = (client: EtcdClient, revision: number): Promise<unknown> =>
+  client.call("etcdserverpb.KV/Compact", [CompactionRequest, CompactionResponse], { revision });
+
+test("a watch from the compacted revision receives its deletes", () =>
+  withEtcd(3, async (client) => {
+    await put(client, "a", "1");
+    await remove(client, "a");
+    await put(client, "b", "2");
+    await compact(client, 3);
+    const stream = watches(client);
+    watch(stream, { start_revision: 3, prev_kv: true });
+    expect([await next(stream), await next(stream)]).toEqual(["0 created", "0 DELETE a PUT b=2"]);
+    watch(stream, { start_revision: 1 });
+    await next(stream);
+    expect(await stream.next()).toMatchObject({ canceled: true, compact_revision: 3 });
+  }));
+
+test("a synced watch survives a compaction that its node applies together with the changes", () =>
+  withEtcd(3, async (client, { cluster, clients }) => {
+    await until(() => cluster.nodes.every(({ node }) => node.records.list("etcd/").length === 3));
+    const stream = watches(client);
+    watch(stream, { key: bytes("a"), range_end: bytes("b") });
+    watch(stream, { key: bytes("idle"), range_end: bytes("") });
+    await next(stream);
+    await next(stream);
+    const leader = clients[(await cluster.leader()).id - 1] ?? client;
+    cluster.isolate(clients.indexOf(client) + 1);
+    for (const key of ["a1", "a2", "x", "y"]) await put(leader, key, "1");
+    await compact(leader, 5);
+    cluster.network.heal();
+    await range(client, "a");
+    stream.send({ progress_request: {} });
+    const seen: string[] = [];
+    while (seen.at(-1) !== "-1" && !seen.join().includes("canceled")) seen.push(await next(stream));
+    expect(seen.join(" ")).toMatch(/^0 PUT a1=1 (0 )?PUT a2=1 -1$/);
+    await put(client, "idle", "1");
+    expect(await next(stream)).toBe("1 PUT idle=1");
+  }));
+
+test("progress is periodic, and never below the start revision", () =>
+  withEtcd(
+    1,
+    async (client) => {
+      const stream = watches(client);
+      watch(stream, { start_revision: 3, progress_notify: true });
+      watch(stream, { key: bytes("idle"), range_end: bytes(""), progress_notify: true });
+      stream.send({ progress_request: {} });
+      expect([await next(stream), await next(stream), await next(stream), await next(stream)]).toEqual([
+        "0 created",
+        "1 created",
+        "1",
+        "1",
+      ]);
+    },
+    { watchProgressMs: 100 },
+  ));
+
+test("under load, progress follows every earlier event and no later one", () =>
+  withEtcd(3, async (client) => {
+    const stream = watches(client);
+    const value = "v".repeat(20_000); // Enough to fill the flow-control window, so that events are queued.
+    const received = Array.from({ length: 8 }, () => 1);
+    received.forEach(() => watch(stream, { start_revision: 1 }));
+    await Promise.all(
+      Array.from({ length: 30 }, async () => {
+        for (let count = 0; count < 8; count++) {
+          await put(client, "k", value);
+          stream.send({ progress_request: {} });
+        }
+      }),
+    );
+    for (let progress = 0; progress < 241;) {
+      const { watch_id: id, events, header } = await stream.next();
+      for (const { kv } of events) expect(kv?.mod_revision).toBe((received[id] = (received[id] ?? 0) + 1));
+      if (id === -1) expect([...new Set(received)]).toEqual([(progress = header?.revision ?? 0)]);
+    }
+  }));
+
+test("the history arrives in one response of at most 1,000 revisions", () =>
+  withEtcd(1, async (client) => {
+    await Promise.all(Array.from({ length: 1010 }, () => put(client, "k", "v".repeat(3000))));
+    const stream = watches(client);
+    watch(stream, { start_revision: 1 });
+    await next(stream);
+    expect([(await stream.next()).events.length, (await stream.next()).events.length]).toEqual([1000, 10]);
+  }));
+
+test("12,000 watches receive a change", () =>
+  withEtcd(1, async (client) => {
+    const stream = watches(client);
+    for (let id = 0; id < 12_000; id++) watch(stream);
+    for (let id = 0; id < 12_000; id++) await stream.next();
+    await put(client, "k", "1");
+    for (let id = 0; id < 12_000; id++) expect(await next(stream)).toBe(`${id} PUT k=1`);
+  }));

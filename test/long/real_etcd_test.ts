@@ -10,6 +10,7 @@ import { freePorts } from "../helpers/free_port.ts";
 import { run } from "../helpers/run.ts";
 import { inTempDirectory } from "../helpers/temp_directory.ts";
 import { until } from "../helpers/until.ts";
+import { randomWatches } from "../etcd/random_watches.ts";
 
 const hasEtcd = spawnSync("etcd", ["--version"]).status === 0;
 /**
@@ -24,26 +25,39 @@ const files = [
   ...(process.env["CI"] === "true" ? [] : ["auth", "maintenance", "gateway"]),
 ];
 
-/** Runs `use` while an empty etcd serves at `port`. */
-function withRealEtcd(use: (port: number) => Promise<void>): Promise<void> {
+/** Runs `use` with the client ports of an empty etcd cluster. */
+function withRealEtcd(size: number, use: (...ports: number[]) => Promise<void>): Promise<void> {
   return inTempDirectory(async (directory) => {
-    const [port = 0, peerPort = 0] = await freePorts(2);
-    const [clients, peers] = [`http://127.0.0.1:${port}`, `http://127.0.0.1:${peerPort}`];
-    const args = [
-      ...["--data-dir", directory, "--listen-client-urls", clients, "--advertise-client-urls", clients],
-      ...["--listen-peer-urls", peers, "--initial-advertise-peer-urls", peers, "--initial-cluster", `default=${peers}`],
-    ];
-    const etcd = spawn("etcd", args, { stdio: "ignore" });
+    const ports = await freePorts(2 * size);
+    const url = (at: number): string => `http://127.0.0.1:${ports[at]}`;
+    const names = Array.from({ length: size }, (_, at) => `n${at}`);
+    const cluster = names.map((name, at) => `${name}=${url(size + at)}`).join();
+    const nodes = names.map((name, at) =>
+      spawn(
+        "etcd",
+        [
+          `--name=${name}`,
+          `--data-dir=${directory}/${name}`,
+          `--initial-cluster=${cluster}`,
+          `--listen-client-urls=${url(at)}`,
+          `--advertise-client-urls=${url(at)}`,
+          `--listen-peer-urls=${url(size + at)}`,
+          `--initial-advertise-peer-urls=${url(size + at)}`,
+        ],
+        { stdio: "ignore" },
+      ),
+    );
     try {
-      await until("etcd answers", () =>
-        EtcdClient.connect(port).then(
-          (client) => (client.close(), true),
-          () => false,
-        ),
-      );
-      await use(port);
+      for (const at of names.keys())
+        await until("etcd is healthy", () =>
+          fetch(`${url(at)}/health`).then(
+            ({ ok }) => ok,
+            () => false,
+          ),
+        );
+      await use(...ports.slice(0, size));
     } finally {
-      etcd.kill();
+      for (const node of nodes) node.kill("SIGKILL");
     }
   });
 }
@@ -51,7 +65,7 @@ function withRealEtcd(use: (port: number) => Promise<void>): Promise<void> {
 test.skipIf(!hasEtcd)(
   "etcd passes the tests of its API",
   () =>
-    withRealEtcd(async (port) => {
+    withRealEtcd(1, async (port) => {
       const env = { ...process.env, REAL_ETCD_PORT: String(port) };
       const paths = files.map((name) => `test/etcd/${name}_test.ts`);
       const { status, stderr } = await run(process.execPath, ["test", "--timeout", "30000", ...paths], { env });
@@ -64,7 +78,7 @@ test.skipIf(!hasEtcd)(
 test.skipIf(!hasEtcd)(
   "random requests are answered as by etcd",
   () =>
-    withRealEtcd((port) =>
+    withRealEtcd(1, (port) =>
       withEtcd(1, async (ours) => {
         const real = await EtcdClient.connect(port);
         const leases = [11, 12];
@@ -85,6 +99,29 @@ test.skipIf(!hasEtcd)(
           requests.revision = Math.max(requests.revision, Number(/"revision":"(\d+)"/.exec(own)?.[1] ?? 0));
         }
         real.close();
+      }),
+    ),
+  120_000,
+);
+
+test.skipIf(!hasEtcd)(
+  "random watches on three nodes with users behave as with etcd",
+  () =>
+    withRealEtcd(3, (...ports) =>
+      withEtcd(3, async (_, { clients }) => {
+        const real = await Promise.all(ports.map((port) => EtcdClient.connect(port)));
+        // Debian's etcd 3.4 loses the deletes of the compacted revision.
+        const startsAtCompacted = !String(spawnSync("etcd", ["--version"]).stdout).includes("Version: 3.4");
+        const plan = {
+          seed: Number(process.env["SEED"] ?? 1),
+          rounds: Number(process.env["ROUNDS"] ?? 60),
+          startsAtCompacted,
+        };
+        const [theirs, ours] = await Promise.all([randomWatches(real, plan), randomWatches(clients, plan)]);
+        expect(ours).toEqual(theirs);
+        for (const kind of ["DELETE", "prev_kv", "compacted", "PermissionDenied", "progress"])
+          expect(ours.join()).toContain(kind);
+        for (const client of real) client.close();
       }),
     ),
   120_000,

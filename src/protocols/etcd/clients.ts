@@ -3,10 +3,12 @@ import type { CallHead } from "../../net/http2/mod.ts";
 import { Caller, stranger } from "../../service/access/caller.ts";
 import type { ServiceContext } from "../../service/context.ts";
 import { watchChanges } from "../../service/watch/watch_changes.ts";
-import { defaultSpace } from "../../wire/mod.ts";
+import { defaultSpace, type ChangesQuery } from "../../wire/mod.ts";
 import { clusterIdOf, type EtcdContext } from "./context.ts";
 import { etcdNotFound } from "./errors.ts";
-import { StoreAccess } from "./store_access.ts";
+import { StoreAccess, requestTimeoutMs } from "./store_access.ts";
+import { ChangeFeed } from "../../service/watch/change_feed.ts";
+import { ownCaller } from "../../service/access/access.ts";
 
 /** So many clients are remembered; the one that was seen first goes. */
 const clientsMax = 10_000;
@@ -14,12 +16,16 @@ const clientsMax = 10_000;
 /** The header that names the space of a call. */
 const spaceHeader = "proa-space";
 
+/** What all clients of one etcd port share. */
+type PortState = Pick<EtcdContext, "settings" | "level">;
+
 export class Clients {
   /** Those of each space, by its group. */
   private readonly spaces = new Map<number, ClientsOfSpace>();
 
   constructor(
     private readonly cluster: ServiceContext,
+    private readonly port: PortState,
     /** The space of calls that name none. */
     private readonly usualSpace: string = defaultSpace,
   ) {
@@ -39,7 +45,10 @@ export class Clients {
     if (space === null) throw etcdNotFound(`there is no space ${JSON.stringify(name.slice(0, 64))}: proa space ls`);
     let clients = spaces.get(space.id);
     if (clients === undefined)
-      spaces.set(space.id, (clients = new ClientsOfSpace(cluster, { ...cluster, space: name, group: space.id })));
+      spaces.set(
+        space.id,
+        (clients = new ClientsOfSpace(cluster, { ...cluster, space: name, group: space.id }, this.port)),
+      );
     return clients.contextOf(call);
   };
 }
@@ -47,13 +56,21 @@ export class Clients {
 class ClientsOfSpace {
   private readonly known = new Map<string, EtcdContext>();
   private readonly open: EtcdContext;
+  private readonly acknowledged = { revision: 0 };
+  /** Used while this node does not host the space. One long poll serves all watches. */
+  private readonly remoteFeed: ChangeFeed;
   /** Of the group; null where this node does not host it, and knows only what others say. */
   private term: number | null = null;
 
   constructor(
     private readonly cluster: ServiceContext,
     private readonly service: ServiceContext,
+    private readonly port: PortState,
   ) {
+    this.remoteFeed = new ChangeFeed(service.clock, {
+      hasChangesAfter: () => true,
+      read: (query, done) => this.pollHost(query, done),
+    });
     this.open = this.contextFor(stranger);
     this.refresh();
   }
@@ -90,6 +107,19 @@ class ClientsOfSpace {
     return !rules.enabled && audit === null;
   }
 
+  private pollHost(query: ChangesQuery, done: (answer: Uint8Array | null) => void): void {
+    const {
+      service,
+      port: { level },
+    } = this;
+    const extended = level.isAgreed;
+    const poll = { query: { ...query, extended }, timeoutMs: requestTimeoutMs, caller: ownCaller };
+    service.router.poll(service.group, poll, (outcome) => {
+      const isUsable = outcome.kind === "done" && extended === level.isAgreed && !service.node.hosts(service.group);
+      done(isUsable ? outcome.body : null);
+    });
+  }
+
   private contextFor(user: Caller): EtcdContext {
     const { service, cluster } = this;
     const { router, node, group } = service;
@@ -99,7 +129,12 @@ class ClientsOfSpace {
       service,
       cluster,
       poll: (request, done) => watchChanges(service, { ...request, label: "etcd watch" }, done),
-      store: new StoreAccess(service, user),
+      ...this.port,
+      feed: () =>
+        node.hosts(group)
+          ? service.spaces.contextOf({ name: service.space, id: group }).watches.openFeed()
+          : this.remoteFeed,
+      store: new StoreAccess(service, user, this.acknowledged),
       clusterId: clusterIdOf(node),
       ofStream: () => (this.isAnonymous ? this.open : this.contextFor(new Caller(user.from, user.credentials))),
       get term() {

@@ -1,12 +1,10 @@
 /** The Cluster service of etcd: the members, and how they change. */
 import { ProaError } from "../../lib/errors.ts";
-import { grpcCodes } from "../../net/http2/mod.ts";
 import type { MembershipRequest } from "../../node/mod.ts";
 import { changeMembers } from "../../service/cluster/members.ts";
-import { newestRevision } from "./commands.ts";
 import { clusterCallOf, type EtcdContext, headerOf } from "./context.ts";
 import { EtcdError, etcdError, type EtcdErrorName } from "./errors.ts";
-import type { Members } from "./members.ts";
+import { defaultServiceAddress, type MemberRecord, type Members } from "./members.ts";
 import {
   MemberAddRequest,
   MemberAddResponse,
@@ -18,12 +16,15 @@ import {
   MemberRemoveResponse,
   MemberUpdateRequest,
   MemberUpdateResponse,
+  type Member,
 } from "./proto/cluster_messages.ts";
 import type { Id } from "./proto/schema.ts";
 import { type Rpc, unary } from "./rpc.ts";
+import { addressOfUrl } from "./settings.ts";
+import { ensureRoot } from "./permission.ts";
+import { newestRecords } from "../../service/cluster/records.ts";
+import { auditChange } from "../../service/access/audit.ts";
 
-/** The service port of a node is so far above its replicate port, unless it is told otherwise. */
-const servicePortDistance = 1000;
 const idMax = 0xffff_ffff;
 /** Members have nothing to do with the revision of a store, so that their answers name none. */
 const noRevision = 0;
@@ -41,6 +42,14 @@ export function clusterService(members: Members): readonly Rpc[] {
     } catch (error) {
       throw errorOf(error, request);
     }
+    // This node has then applied the change, unless the change removed it.
+    if (request.kind !== "remove" || request.id !== context.service.node.id)
+      await newestRecords(clusterCallOf(context));
+    return { header: headerOf(context, noRevision), members: await members.list() };
+  };
+  const update = async (context: EtcdContext, id: number, fields: MemberRecord): ReturnType<typeof change> => {
+    await members.update(clusterCallOf(context), id, (record) => ({ ...record, ...fields }));
+    await newestRecords(clusterCallOf(context));
     return { header: headerOf(context, noRevision), members: await members.list() };
   };
   return [
@@ -49,7 +58,7 @@ export function clusterService(members: Members): readonly Rpc[] {
       MemberListRequest,
       MemberListResponse,
       async ({ linearizable }, { context }) => {
-        if (linearizable) await newestRevision(context.store); // shows that this node still belongs to them
+        if (linearizable) await newestRecords(clusterCallOf(context));
         return { header: headerOf(context, noRevision), members: await members.list() };
       },
     ),
@@ -57,9 +66,17 @@ export function clusterService(members: Members): readonly Rpc[] {
       ["/etcdserverpb.Cluster/MemberAdd", "/v3/cluster/member/add"],
       MemberAddRequest,
       MemberAddResponse,
-      async ({ peerURLs }, { context }) => {
+      async ({ peerURLs, isLearner }, { context }) => {
+        const { level, settings } = context;
+        const others = await checkPeerUrls(context, members, { ID: 0, peerURLs });
+        if (isLearner && others.filter((member) => member.isLearner).length >= settings.learnersMax)
+          throw etcdError("tooManyLearners");
+        if (!level.isAgreed) await level.tryToAgree(); // Not possible later, until the new member has started.
         const server = serverOf(context, peerURLs);
-        const answer = await change(context, { kind: "add", server });
+        const added = await change(context, { kind: "add", server });
+        const answer = level.isAgreed
+          ? await update(context, server.id, { peerURLs, addedAs: isLearner ? "learner" : "voter" })
+          : added;
         return { ...answer, member: answer.members.find(({ ID }) => ID === server.id) ?? null };
       },
     ),
@@ -82,7 +99,9 @@ export function clusterService(members: Members): readonly Rpc[] {
       MemberPromoteResponse,
       async ({ ID }, { context }) => {
         const member = (await members.list()).find((other) => other.ID === ID);
-        if (member?.isLearner === false) throw etcdError("memberNotLearner");
+        // A member that was added as a voter promotes itself, unless it runs without an etcd port.
+        const { learners } = context.service.node.status(0).members;
+        if (member !== undefined && !learners.includes(memberId(ID))) throw etcdError("memberNotLearner");
         return change(context, { kind: "promote", id: memberId(ID) });
       },
     ),
@@ -91,11 +110,15 @@ export function clusterService(members: Members): readonly Rpc[] {
       MemberUpdateRequest,
       MemberUpdateResponse,
       async ({ ID, peerURLs }, { context }) => {
-        const list = await members.list();
-        const member = list.find((other) => other.ID === ID);
-        if (member === undefined) throw etcdError("memberNotFound");
-        if (peerURLs.join() !== member.peerURLs.join()) throw movesByRestart();
-        return { header: headerOf(context, noRevision), members: list };
+        const list = await checkPeerUrls(context, members, { ID, peerURLs });
+        if (!list.some((member) => member.ID === ID)) throw etcdError("memberNotFound");
+        const id = memberId(ID);
+        const answer = await update(context, id, { updatedURLs: peerURLs });
+        auditChange(context.cluster.access.audit, context.user, {
+          event: "members",
+          change: { kind: "update", id, peerURLs },
+        });
+        return answer;
       },
     ),
   ];
@@ -111,16 +134,26 @@ function serverOf(
   { service: { node } }: EtcdContext,
   peerURLs: readonly string[],
 ): { readonly id: number; readonly replicate: string; readonly service: string } {
-  const [, host = "", port = ""] = /^https?:\/\/([^/]+):(\d{1,5})\/?$/.exec(peerURLs[0] ?? "") ?? [];
-  if (host === "") throw etcdError("memberBadUrls");
+  const replicate = addressOfUrl(peerURLs[0] ?? "") ?? "";
   const { retired } = node.status(0).members;
   const id = Math.max(0, ...node.servers.map((server) => server.id), ...retired) + 1;
-  return { id, replicate: `${host}:${port}`, service: `${host}:${Number(port) + servicePortDistance}` };
+  return { id, replicate, service: defaultServiceAddress(replicate) };
 }
 
-function movesByRestart(): EtcdError {
-  const reason = "a member moves when it is started with its new address in --servers";
-  return new EtcdError(grpcCodes.failedPrecondition, `etcdserver: ${reason}`);
+/** Authorizes a change of members, and checks that the URLs are valid and not another member's. Returns all members. */
+async function checkPeerUrls(
+  context: EtcdContext,
+  members: Members,
+  { ID, peerURLs }: Pick<Member, "ID" | "peerURLs">,
+): Promise<readonly Member[]> {
+  await ensureRoot(context);
+  const addresses = peerURLs.map(addressOfUrl);
+  if (addresses.length === 0 || addresses.includes(null)) throw etcdError("memberBadUrls");
+  await newestRecords(clusterCallOf(context));
+  const list = await members.list();
+  const taken = list.flatMap((member) => (member.ID === ID ? [] : member.peerURLs));
+  if (taken.some((url) => addresses.includes(addressOfUrl(url)))) throw etcdError("peerUrlExists");
+  return list;
 }
 
 function errorOf(error: unknown, request: MembershipRequest): unknown {

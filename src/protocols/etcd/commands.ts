@@ -40,9 +40,9 @@ export async function readKey(store: StoreAccess, key: Uint8Array): Promise<GetA
 }
 
 /** The revision of the store, with every write that was acknowledged before. It needs no right: the range that is asked for has no keys. */
-export async function newestRevision(store: StoreAccess): Promise<number> {
+export async function newestRevision(store: StoreAccess, consistency?: Consistency): Promise<number> {
   const nothing = { start: anyKey, end: anyKey, limit: 1, keysOnly: true };
-  return readRangeAnswer(await store.read((writer) => writeRange(writer, nothing), 1)).revision;
+  return readRangeAnswer(await store.read((writer) => writeRange(writer, nothing), 1, consistency)).revision;
 }
 
 /** Below it nothing can be read. */

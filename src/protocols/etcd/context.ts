@@ -3,6 +3,9 @@ import type { NodeService } from "../../node/mod.ts";
 import type { Caller } from "../../service/access/caller.ts";
 import type { Call } from "../../service/call.ts";
 import type { ServiceContext } from "../../service/context.ts";
+import type { ChangeFeed } from "../../service/watch/change_feed.ts";
+import type { FeatureLevel } from "./feature_level.ts";
+import type { EtcdSettings } from "./settings.ts";
 import type { ResponseHeader } from "./proto/kv_messages.ts";
 import type { Id } from "./proto/schema.ts";
 import { requestTimeoutMs, type StoreAccess } from "./store_access.ts";
@@ -20,6 +23,10 @@ export interface EtcdContext {
   readonly cluster: ServiceContext;
   /** Waits for changes in the space. */
   readonly poll: Poll;
+  /** The change feed of the space. Throws a `ProaError` if this node receives no more changes. */
+  readonly feed: () => ChangeFeed;
+  readonly settings: EtcdSettings;
+  readonly level: FeatureLevel;
   /** The term that this node is in. */
   readonly term: number;
   /** The id of the cluster as etcd has it: the first half of ours. */
@@ -35,7 +42,7 @@ export function headerOf(context: EtcdContext, revision?: number): ResponseHeade
   return {
     cluster_id: context.clusterId,
     member_id: node.id,
-    revision: revision ?? view.revision,
+    revision: revision ?? Math.max(view.revision, context.store.acknowledged.revision),
     raft_term: view.term,
   };
 }

@@ -23,6 +23,7 @@ import { keepKnown } from "./permission.ts";
 import { contenders, enqueue, passedOn, Presence, queueCall, queueOf, waitForTurn } from "./queue_keys.ts";
 import { type Rpc, type Sink, streaming } from "./rpc.ts";
 import { grpcCodes } from "../../net/http2/mod.ts";
+import { resolveLeaseIds } from "./lease_ids.ts";
 
 export function electionService(): readonly Rpc[] {
   return [
@@ -33,7 +34,7 @@ export function electionService(): readonly Rpc[] {
       async ({ name, lease, value }, { context, onGone }) => {
         const presence = new Presence();
         onGone(presence.leave);
-        const place = await enqueue(context.store, name, { lease, value });
+        const place = await enqueue(context, name, { lease, value });
         const leader = { name, key: place.key, rev: place.revision, lease: place.lease };
         if (place.valueBefore !== null && Buffer.compare(place.valueBefore, value) !== 0)
           await writeAsLeader(context, leader, value);
@@ -58,6 +59,7 @@ export function electionService(): readonly Rpc[] {
       async ({ name }, { context }) => {
         const { queue, revision } = await contenders(context.store, name);
         if (queue[0] === undefined) throw electionError("no leader");
+        await resolveLeaseIds(context, [queue[0]]);
         return { header: headerOf(context, revision), kv: queue[0] };
       },
     ),
@@ -118,7 +120,10 @@ async function observe(
   name: Uint8Array,
   { sink, presence }: { readonly sink: LeaderSink; readonly presence: Presence },
 ): Promise<void> {
-  const send = (kv: KeyValue, revision: number): void => sink.send({ header: headerOf(context, revision), kv });
+  const send = async (kv: KeyValue, revision: number): Promise<void> => {
+    await resolveLeaseIds(context, [kv]);
+    sink.send({ header: headerOf(context, revision), kv });
+  };
   try {
     while (!presence.isGone) {
       const { queue, revision } = await contenders(context.store, name);
@@ -128,7 +133,7 @@ async function observe(
         await presence.changes(context, queueOf(name), revision);
         continue;
       }
-      send(leader, revision);
+      await send(leader, revision);
       await follow(context, leader.key, { from: revision, presence, send });
     }
   } catch (error) {
@@ -145,7 +150,7 @@ async function follow(
   options: {
     readonly from: number;
     readonly presence: Presence;
-    readonly send: (kv: KeyValue, revision: number) => void;
+    readonly send: (kv: KeyValue, revision: number) => Promise<void>;
   },
 ): Promise<void> {
   const { presence, send } = options;
@@ -153,7 +158,7 @@ async function follow(
     const answer = await presence.changes(context, { start: key, end: successor(key) }, revision);
     for (const { state } of answer?.changes ?? []) {
       if (state.version === 0) return;
-      send(keyValueOf(key, state), state.modRevision);
+      await send(keyValueOf(key, state), state.modRevision);
     }
     if (answer !== null) revision = answer.next.revision - 1;
   }

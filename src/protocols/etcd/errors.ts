@@ -2,6 +2,7 @@
 import type { Caller } from "../../service/access/caller.ts";
 import { CorruptError, type ErrorCode, ProaError } from "../../lib/errors.ts";
 import { grpcCodes, type GrpcStatus } from "../../net/http2/mod.ts";
+import { reportInternalError } from "../../net/http/failure_boundary.ts";
 
 /** An error as a client of etcd gets it. */
 export class EtcdError extends Error implements GrpcStatus {
@@ -31,7 +32,7 @@ const texts = {
   leaseNotFound: [notFound, "requested lease not found"],
   leaseExists: [failedPrecondition, "lease already exists"],
   leaseTtlTooLarge: [outOfRange, "too large lease TTL"],
-  leaseIdTooLarge: [invalidArgument, "lease ID is not from 1 to 2^52: leave it out, and one is chosen"],
+  notForLearner: [failedPrecondition, "rpc not supported for learner"],
   memberExists: [failedPrecondition, "member ID already exist"],
   peerUrlExists: [failedPrecondition, "Peer URLs already exists"],
   notEnoughMembers: [failedPrecondition, "re-configuration failed due to not enough started members"],
@@ -114,4 +115,11 @@ export function statusOfError(error: unknown, user?: Caller): GrpcStatus | null 
   const isNameless = (user?.credentials.authorization ?? null) === null;
   if (error.code === "UNAUTHORIZED") return etcdError(isNameless ? "userEmpty" : "invalidAuthToken");
   return { code: grpcCodes.invalidArgument, message: `etcdserver: ${error.message}` };
+}
+
+/** The status that ends a stream after background work failed. Reports an unexpected error. */
+export function statusOfFailure(error: unknown, user: Caller): GrpcStatus {
+  const status = statusOfError(error, user);
+  if (status === null) reportInternalError("request", error);
+  return status ?? { code: grpcCodes.internal, message: "etcdserver: internal error" };
 }

@@ -2,14 +2,17 @@
 import type { GrpcCall } from "../../net/http2/mod.ts";
 import type { ByteWriter } from "../../lib/byte_writer.ts";
 import { CorruptError, ProaError } from "../../lib/errors.ts";
-import { leaseError, readGetAnswer, writeGet, writePut } from "../../wire/mod.ts";
+import { leaseError, readGetAnswer, writeGet, writePut, aliasedIdMin } from "../../wire/mod.ts";
 import { type EtcdContext, headerOf } from "./context.ts";
-import { statusOfError } from "./errors.ts";
+import { statusOfError, statusOfFailure } from "./errors.ts";
 import { written } from "./commands.ts";
-import { varintBytes, writeVarint } from "./proto/binary.ts";
-import { noBytes } from "./key_values.ts";
+import { varintBytes, writeVarint, writeMessage } from "./proto/binary.ts";
+import { noBytes, keyValueOf } from "./key_values.ts";
 import type { FastCall } from "./rpc.ts";
 import type { KeyState } from "../../wire/mod.ts";
+import { resolveLeaseIds } from "./lease_ids.ts";
+import { type KeyValue, RangeResponse } from "./proto/kv_messages.ts";
+import { requestOverheadBytes } from "./request_size.ts";
 
 /** Where the first fields of a message lie, if it has only those. */
 interface Parts {
@@ -44,9 +47,9 @@ function fieldAt(message: Uint8Array, start: number, number: number): Uint8Array
 export function fastPut(): FastCall {
   const header = headerWriter();
   return (message, call, context) => {
-    const { store, service } = context;
+    const { store, settings } = context;
     const put = plainParts(message, 2);
-    if (put === null || put.value.length > service.limits.valueBytesMax) return false;
+    if (put === null || message.length + requestOverheadBytes > settings.requestBytesMax) return false;
     try {
       store.write(
         (writer) => writePut(writer, { key: put.key, value: put.value, ifRevision: null }),
@@ -89,6 +92,13 @@ export function fastRange(): FastCall {
         (answer) => {
           if (answer instanceof ProaError) return fail(call, context, answer);
           const { revision, state } = readGetAnswer(answer);
+          if (state !== null && state.lease >= aliasedIdMin)
+            return respondWithAlias(
+              call,
+              context,
+              revision,
+              keyValueOf(key, { ...state, value: new Uint8Array(state.value) }),
+            );
           call.respond((writer) => {
             header(writer, context, revision);
             if (state === null) return;
@@ -101,6 +111,14 @@ export function fastRange(): FastCall {
     }
     return true;
   };
+}
+
+function respondWithAlias(call: GrpcCall, context: EtcdContext, revision: number, kv: KeyValue): void {
+  const response = { header: headerOf(context, revision), kvs: [kv], count: 1 };
+  Promise.resolve() // The store cannot be read while it delivers a batch of answers.
+    .then(() => resolveLeaseIds(context, response.kvs))
+    .then(() => call.respond((writer) => writeMessage(writer, RangeResponse, response)))
+    .catch((error: unknown) => call.end(statusOfFailure(error, context.user)));
 }
 
 function fail(call: GrpcCall, { user }: EtcdContext, error: unknown): void {

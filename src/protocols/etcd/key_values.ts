@@ -1,7 +1,7 @@
 /** Keys, ranges and leases as both sides have them. */
 import { successor } from "../../lib/key_order.ts";
 import type { KeyRange, KeyState } from "../../wire/mod.ts";
-import { isPayloadMark } from "../../wire/mod.ts";
+import { storedLeaseId } from "../../wire/mod.ts";
 import { etcdError } from "./errors.ts";
 import type { KeyValue, PutRequest } from "./proto/kv_messages.ts";
 import type { Id } from "./proto/schema.ts";
@@ -30,10 +30,9 @@ export function keyValueOf(key: Uint8Array, state: KeyState, { keysOnly = false 
 
 export const noBytes: Uint8Array = new Uint8Array(0);
 
-/** The number of a lease here; 0 for none. Throws where no lease could have it. */
+/** The stored ID of the lease with this etcd ID; 0 for none. A stored ID maps to itself. */
 export function leaseOf(id: Id): number {
-  if (typeof id === "number" && id >= 0 && !isPayloadMark(id)) return id;
-  throw etcdError("leaseNotFound");
+  return storedLeaseId(id).id;
 }
 
 /** Throws what etcd says about a put that it would not begin. */

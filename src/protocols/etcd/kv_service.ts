@@ -11,7 +11,7 @@ import {
   writeRange,
   writeTxnQuery,
 } from "../../wire/mod.ts";
-import { done, readKey, runTogether, written } from "./commands.ts";
+import { done, readKey, runTogether, written, compactedRevision, newestRevision } from "./commands.ts";
 import { callOf, type EtcdContext, headerOf } from "./context.ts";
 import { etcdError } from "./errors.ts";
 import { fastPut, fastRange } from "./fast_calls.ts";
@@ -33,6 +33,9 @@ import { RangeReader, readRange } from "./ranges.ts";
 import { type Rpc, unary } from "./rpc.ts";
 import type { StoreAccess } from "./store_access.ts";
 import { runTxn } from "./txn.ts";
+import { keyValuesIn, resolveLeaseIds } from "./lease_ids.ts";
+import { checkRequestSize } from "./request_size.ts";
+import { ensureRoot } from "./permission.ts";
 
 export function kvService(): readonly Rpc[] {
   const range = unary(
@@ -45,11 +48,14 @@ export function kvService(): readonly Rpc[] {
         ...request,
         revision: Math.max(0, request.revision),
       });
+      await resolveLeaseIds(context, found.kvs);
       return { header: headerOf(context, revision), ...found };
     },
   );
   const put = unary(["/etcdserverpb.KV/Put", "/v3/kv/put"], PutRequest, PutResponse, async (request, { context }) => {
+    checkRequestSize(context.settings, request);
     const { revision, previous } = await putKey(context.store, request);
+    await resolveLeaseIds(context, [previous]);
     return { header: headerOf(context, revision), prev_kv: request.prev_kv ? previous : null };
   });
   const remove = unary(
@@ -57,12 +63,15 @@ export function kvService(): readonly Rpc[] {
     DeleteRangeRequest,
     DeleteRangeResponse,
     async (request, { context }) => {
+      checkRequestSize(context.settings, request);
       const { revision, deleted, previous } = await deleteKeys(context.store, request);
+      await resolveLeaseIds(context, previous);
       return { header: headerOf(context, revision), deleted, prev_kvs: previous };
     },
   );
   const txn = unary(["/etcdserverpb.KV/Txn", "/v3/kv/txn"], TxnRequest, TxnResponse, async (request, { context }) => {
     const { revision, ...answer } = await runTxn(context, request);
+    await resolveLeaseIds(context, keyValuesIn(answer.responses));
     return { ...answer, header: headerOf(context, revision) };
   });
   const compaction = unary(
@@ -146,6 +155,14 @@ export async function deleteKeys(
 
 /** Forgets what only revisions below `revision` show. Returns the revision of the store. */
 async function compact(context: EtcdContext, revision: number): Promise<number> {
-  if (revision <= 0) throw etcdError("compacted");
-  return (await compactHistory(callOf(context), revision)).revision;
+  const { store, level } = context;
+  await ensureRoot(context);
+  if (revision <= 1) {
+    // A new store counts as compacted at revision 1, but etcd accepts this request until a later compaction.
+    if (revision < 0 || (await compactedRevision(store, "linearizable")) > 1) throw etcdError("compacted");
+  } else {
+    if (!level.isAgreed) await level.tryToAgree();
+    await compactHistory(callOf(context), revision);
+  }
+  return newestRevision(store); // This node has then applied the compaction.
 }

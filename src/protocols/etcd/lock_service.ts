@@ -17,7 +17,7 @@ export function lockService(): readonly Rpc[] {
       async ({ name, lease }, { context, onGone }) => {
         const presence = new Presence();
         onGone(presence.leave);
-        const place = await enqueue(context.store, name, { lease, value: noBytes });
+        const place = await enqueue(context, name, { lease, value: noBytes });
         if (!(await waitForTurn(context, name, { place, presence }))) throw sessionExpired();
         return { header: headerOf(context), key: place.key };
       },

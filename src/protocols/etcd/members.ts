@@ -1,59 +1,151 @@
-/** The members of the cluster as etcd names them. Each node knows only its own port for this API, so the others are asked. */
-import { isRecord } from "../../lib/json.ts";
+/** The names and URLs of members. They are cluster records, so the list is complete while members are down. */
+import { z } from "zod";
+import { ProaError } from "../../lib/errors.ts";
+import { isRecord, parseJson } from "../../lib/json.ts";
+import type { NodeService } from "../../node/mod.ts";
 import type { Server } from "../../raft/mod.ts";
+import type { Call } from "../../service/call.ts";
+import { changeRecords, newestRecords } from "../../service/cluster/records.ts";
 import type { ServiceContext } from "../../service/context.ts";
+import { groupZero } from "../../service/group.ts";
 import type { Member } from "./proto/cluster_messages.ts";
+import type { EtcdSettings } from "./settings.ts";
 
-/** How long what a member has said is taken for true. Milliseconds. */
-const knownMs = 10_000;
-/** How long a member may take to answer before the list goes out without it. Milliseconds. */
-const patienceMs = 1000;
+const recordPrefix = "etcd/members/";
+/** How long the status of a member without a record is cached. Milliseconds. */
+const statusCacheMs = 10_000;
+export const statusTimeoutMs = 1000;
 
-/** What a member has said of itself. */
-interface Said {
-  /** Where it speaks this API; null: nowhere. */
-  readonly address: string | null;
-  readonly at: number;
-}
+const memberRecord = z
+  .object({
+    /** A cluster that was restored from a backup ignores the records of the original. */
+    cluster: z.string(),
+    /** Missing until the member has started. */
+    name: z.string(),
+    clientURLs: z.array(z.string()).readonly(),
+    peerURLs: z.array(z.string()).readonly(),
+    /** Set by `member update`, and listed instead of `peerURLs`. */
+    updatedURLs: z.array(z.string()).readonly(),
+    /** Set by `member add`. A voter is a Raft learner until it has caught up. */
+    addedAs: z.enum(["voter", "learner"]),
+  })
+  .partial();
+
+export type MemberRecord = z.infer<typeof memberRecord>;
 
 export class Members {
-  private readonly known = new Map<number, Said>();
+  private readonly clusterId: string;
+  /** The etcd addresses of members without a record. They run an older build or have no etcd port. */
+  private readonly asked = new Map<number, { readonly address: string | null; readonly at: number }>();
+  private role: (Pick<NodeService, "records" | "servers"> & { readonly isLearner: boolean }) | null = null;
 
   constructor(
     private readonly service: ServiceContext,
-    private readonly own: { readonly address: string; readonly scheme: "http" | "https" },
-  ) {}
+    private readonly own: {
+      readonly address: string;
+      readonly scheme: "http" | "https";
+      readonly settings: EtcdSettings;
+    },
+  ) {
+    this.clusterId = service.node.status(groupZero).cluster_id;
+  }
 
-  async list(): Promise<readonly Member[]> {
-    const { node, clock } = this.service;
-    const { members, cluster } = node.status(0);
-    const isMember = new Set([...members.voters, ...members.outgoing, ...members.learners]);
-    const servers = node.servers.filter(({ id }) => isMember.has(id));
+  /** Whether this node was added by `member add --learner` and is not promoted yet. Checked for every call. */
+  get isLearner(): boolean {
+    const { node } = this.service;
+    const { records, servers } = node;
+    if (this.role?.records !== records || this.role.servers !== servers) {
+      const isLearner =
+        this.recordOf(node.id).addedAs === "learner" && node.status(groupZero).members.learners.includes(node.id);
+      this.role = { records, servers, isLearner };
+    }
+    return this.role.isLearner;
+  }
+
+  list(): Promise<readonly Member[]> {
+    const { node } = this.service;
+    const { voters, outgoing, learners } = node.status(groupZero).members;
+    const ids = new Set([...voters, ...outgoing, ...learners]);
     return Promise.all(
-      servers.map(async (server): Promise<Member> => {
-        const now = clock.now();
-        const said = server.id === node.id ? { address: this.own.address, at: now } : await this.ask(server, now);
-        const address = said?.address ?? null;
-        const isLearner = members.learners.includes(server.id);
-        return {
-          ID: server.id,
-          name: said === null && isLearner ? "" : `${cluster}-${server.id}`, // without a name it has not been started yet
-          peerURLs: [`http://${server.replicate}`],
-          clientURLs: address === null ? [] : [`${this.own.scheme}://${address}`],
-          isLearner,
-        };
-      }),
+      node.servers
+        .filter(({ id }) => ids.has(id))
+        .map(async (server): Promise<Member> => {
+          const isLearner = learners.includes(server.id);
+          const stored = this.recordOf(server.id);
+          const record = server.id === node.id ? this.withOwnAttributes(stored) : stored;
+          const { name = "", clientURLs = [] } = record.name === undefined ? await this.ask(server, isLearner) : record;
+          const peerURLs = record.updatedURLs ?? record.peerURLs ?? [this.urlOf(server.replicate)];
+          return { ID: server.id, name, peerURLs, clientURLs, isLearner: isLearner && record.addedAs !== "voter" };
+        }),
     );
   }
 
-  /** What a member that does not answer has said last still stands; null: nothing. */
-  private async ask(server: Server, now: number): Promise<Said | null> {
-    const known = this.known.get(server.id);
-    if (known !== undefined && now < known.at + knownMs) return known;
-    const status = await this.service.router.http.get(server, "/api/status", patienceMs);
-    if (!isRecord(status)) return known ?? null;
-    const said = { address: typeof status["etcd"] === "string" ? status["etcd"] : null, at: now };
-    this.known.set(server.id, said);
-    return said;
+  recordOf(id: number): MemberRecord {
+    const value = this.service.node.records.get(`${recordPrefix}${id}`)?.value ?? "{}";
+    const record = memberRecord.safeParse(parseJson(Buffer.from(value))).data;
+    return record?.cluster === this.clusterId ? record : {};
   }
+
+  /** `record` with the name and URLs that this node was started with. */
+  withOwnAttributes(record: MemberRecord): MemberRecord {
+    const { id, servers } = this.service.node;
+    const {
+      address,
+      settings: { name, clientUrls, peerUrls },
+    } = this.own;
+    const replicate = servers.filter((server) => server.id === id).map((server) => this.urlOf(server.replicate));
+    const peerURLs = peerUrls.length > 0 ? peerUrls : replicate;
+    const hasMoved = record.name !== undefined && record.peerURLs?.join() !== peerURLs.join();
+    return {
+      ...record,
+      name: name ?? this.defaultName(id),
+      clientURLs: clientUrls.length > 0 ? clientUrls : [this.urlOf(address)],
+      peerURLs,
+      ...(hasMoved && record.updatedURLs !== undefined && { updatedURLs: peerURLs }),
+    };
+  }
+
+  /** Changes the record of a member, and deletes the records of former members. Authorize the call first. */
+  async update(call: Call, id: number, change: (record: MemberRecord) => MemberRecord): Promise<void> {
+    const name = `${recordPrefix}${id}`;
+    while (call.context.clock.now() < call.deadline) {
+      const records = await newestRecords(call);
+      const known = records.get(name);
+      const value = JSON.stringify(memberRecord.parse({ ...change(this.recordOf(id)), cluster: this.clusterId }));
+      if (value === known?.value) return;
+      const current = new Set([name, ...this.service.node.servers.map((server) => `${recordPrefix}${server.id}`)]);
+      const former = records.list(recordPrefix).filter((record) => !current.has(record.name));
+      const deletions = former.map((record) => ({ name: record.name, value: null, ifRevision: record.revision }));
+      if (await changeRecords(call, [...deletions, { name, value, ifRevision: known?.revision ?? 0 }])) return;
+    }
+    throw new ProaError("NO_QUORUM", "Cannot update the member: the request timed out");
+  }
+
+  private async ask(server: Server, isLearner: boolean): Promise<MemberRecord> {
+    const { clock, router } = this.service;
+    if (clock.now() >= (this.asked.get(server.id)?.at ?? -Infinity) + statusCacheMs) {
+      const status = await router.http.get(server, "/api/status", statusTimeoutMs);
+      if (isRecord(status))
+        this.asked.set(server.id, {
+          address: typeof status["etcd"] === "string" ? status["etcd"] : null,
+          at: clock.now(),
+        });
+    }
+    const address = this.asked.get(server.id)?.address;
+    if (address === undefined && isLearner) return {}; // Clients show a member without a name as unstarted.
+    return { name: this.defaultName(server.id), clientURLs: typeof address === "string" ? [this.urlOf(address)] : [] };
+  }
+
+  private defaultName(id: number): string {
+    return `${this.service.node.status(groupZero).cluster}-${id}`;
+  }
+
+  private urlOf(address: string): string {
+    return `${this.own.scheme}://${address}`;
+  }
+}
+
+/** The service address of a node that is known only by its replication address: the default is 1000 ports higher. */
+export function defaultServiceAddress(replicate: string): string {
+  return replicate.replace(/\d+$/, (port) => String(Number(port) + (Number(port) > 64_535 ? -1000 : 1000)));
 }

@@ -9,6 +9,11 @@ export function ensureRoot(context: EtcdContext): Promise<void> {
   return authorize(callOf(context), "root");
 }
 
+/** Throws UNAUTHORIZED for an unauthenticated client, if the cluster has users. */
+export function ensureUser(context: EtcdContext): Promise<void> {
+  return authorize(callOf(context), "user");
+}
+
 /**
  * A client that has proved who it is stays known for as long as its stream is open, as with etcd: clients take the end of a stream because
  * their token has ended for an error. A new password, and the end of the user, still end it.

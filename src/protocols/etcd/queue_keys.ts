@@ -91,7 +91,7 @@ export interface Place {
   readonly key: Uint8Array;
   /** The revision that created it. */
   readonly revision: number;
-  readonly lease: number;
+  readonly lease: Id;
   /** What it held before; null where it is new. */
   readonly valueBefore: Uint8Array | null;
   /** That of the store when the place was taken, or found. */
@@ -100,13 +100,16 @@ export interface Place {
 
 /** Takes the last place in the queue. A lease has one place in each, which it keeps; a client without a lease gets one. */
 export async function enqueue(
-  store: StoreAccess,
+  context: EtcdContext,
   name: Uint8Array,
   wanted: { readonly lease: Id; readonly value: Uint8Array },
 ): Promise<Place> {
-  const lease = wanted.lease === 0 ? (await grant(store, { TTL: ttl, ID: 0 })).ID : leaseOf(wanted.lease);
+  const { store } = context;
+  const lease = wanted.lease === 0 ? (await grant(context, { TTL: ttl, ID: 0 })).ID : wanted.lease;
   const key = Buffer.concat([queueOf(name).start, Buffer.from(lease.toString(16))]);
-  const then = written((writer) => writePut(writer, { key, value: wanted.value, lease, ifRevision: null }));
+  const then = written((writer) =>
+    writePut(writer, { key, value: wanted.value, lease: leaseOf(lease), ifRevision: null }),
+  );
   const otherwise = written((writer) =>
     writeTxnQuery(
       writer,

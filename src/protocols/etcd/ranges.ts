@@ -12,6 +12,8 @@ import type { StoreAccess } from "./store_access.ts";
 
 /** The most that one answer may hold: all of it is in memory until the client has read it. Bytes. */
 const answerBytesMax = 512 * 1024 * 1024;
+/** The revisions and framing of one key in a response, approximately. */
+const keyOverheadBytes = 32;
 /** How many values are asked for at once when the keys are known. */
 const valuesAtOnce = 32;
 
@@ -170,6 +172,7 @@ export class RangeReader {
   /** The same keys with their values. */
   async withValues(kvs: readonly KeyValue[]): Promise<readonly KeyValue[]> {
     const found: KeyValue[] = [];
+    const budget = new ResponseBudget();
     for (let begin = 0; begin < kvs.length; begin += valuesAtOnce) {
       const keys = kvs.slice(begin, begin + valuesAtOnce);
       const answers = await this.ask((writer) => {
@@ -179,6 +182,7 @@ export class RangeReader {
         const { state } = readGetAnswer(answers);
         if (state !== null) found.push(keyValueOf(key, state));
       }
+      budget.spend(found.slice(begin));
     }
     return found;
   }
@@ -202,6 +206,16 @@ export class RangeReader {
   private seen(revision: number): void {
     if (this.revision === 0) this.revision = revision;
     this.at ??= revision;
+  }
+}
+
+/** Applies the size limit of a response to all ranges of a transaction together. */
+export class ResponseBudget {
+  private bytes = 0;
+
+  spend(kvs: readonly KeyValue[]): void {
+    for (const { key, value } of kvs) this.bytes += keyOverheadBytes + key.length + value.length;
+    if (this.bytes > answerBytesMax) throw tooMuch();
   }
 }
 

@@ -35,6 +35,8 @@ export type FastCall = (message: Uint8Array, call: GrpcCall, context: EtcdContex
 /** Where a call with many answers sends them. */
 export interface Sink<S> {
   send(message: S): void;
+  /** Sends a message that is already in protobuf form. Only gRPC streams have this. */
+  readonly sendEncoded?: GrpcCall["send"];
   end(status?: GrpcStatus): void;
   /** What the client has not taken. Bytes. */
   readonly unreadBytes: number;
@@ -110,7 +112,7 @@ export function grpcMethodOf(rpc: Rpc, contextOf: ContextOf): GrpcMethod {
         kind: "stream",
         open: (call) => {
           const context = contextOrEnd(call, contextOf);
-          return context === null ? ended : openStream(rpc, call, context.ofStream());
+          return context === null ? refusedStream : openStream(rpc, call, context.ofStream());
         },
       };
 }
@@ -129,7 +131,7 @@ function contextOrEnd(call: CallHead & Pick<GrpcCall, "end">, contextOf: Context
 
 const ignore = (): void => undefined;
 /** Takes what still comes on a stream that was refused. */
-const ended = { message: ignore, ended: ignore, drained: ignore, cancelled: ignore };
+export const refusedStream = { message: ignore, ended: ignore, drained: ignore, cancelled: ignore };
 
 function runUnary(rpc: UnaryRpc, message: Uint8Array, call: GrpcCall, context: EtcdContext): (() => void) | undefined {
   if (rpc.fast?.(message, call, context) === true) return undefined;
@@ -165,6 +167,7 @@ function openStream(
     { context, metadata: (name) => call.metadata(name) },
     {
       send: (answer) => call.send((writer) => writeMessage(writer, rpc.response, answer)),
+      sendEncoded: (write) => call.send(write),
       end: (status) => call.end(status),
       get unreadBytes() {
         return call.unreadBytes;

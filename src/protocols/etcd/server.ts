@@ -21,11 +21,10 @@ import { Members } from "./members.ts";
 import { PlainPaths } from "./plain_paths.ts";
 import { grpcMethodOf, type Rpc } from "./rpc.ts";
 import { watchService } from "./watch_service.ts";
-
-/** As etcd has it: a request of a mebibyte and a half, and what gRPC adds. Bytes. */
-const messageBytesMax = 2 * 1024 * 1024;
-/** In JSON a message takes a third more. */
-const jsonBytesMax = 3 * 1024 * 1024;
+import { type EtcdOptions, etcdSettings, messageBytesMaxOf } from "./settings.ts";
+import { FeatureLevel } from "./feature_level.ts";
+import { intercepted } from "./interceptors.ts";
+import { MemberUpkeep } from "./member_upkeep.ts";
 
 const http2Limits = {
   streamsMax: 10_000,
@@ -45,6 +44,7 @@ export interface EtcdServerOptions {
   readonly runtime: Pick<Runtime, "serve" | "listen">;
   /** The space of calls that name none; left out: `default`. */
   readonly space?: string;
+  readonly settings?: EtcdOptions | undefined;
   /** Null where the node does not speak TLS. */
   readonly tls?: ServiceTls | null;
   readonly hostname: string;
@@ -65,8 +65,12 @@ export interface EtcdServer {
 export async function startEtcdServer(options: EtcdServerOptions): Promise<EtcdServer> {
   const { service, runtime, tls = null, hostname, port, connectionLimit } = options;
   const { node, clock } = service;
-  const { contextOf } = new Clients(service, options.space);
-  const rpcs = rpcsOf(options);
+  const settings = etcdSettings(options.settings);
+  const messageBytesMax = messageBytesMaxOf(settings);
+  const jsonBytesMax = Math.ceil(1.5 * messageBytesMax); // Base64 adds a third.
+  const members = new Members(service, { address: options.address, scheme: tls === null ? "http" : "https", settings });
+  const { contextOf } = new Clients(service, { settings, level: new FeatureLevel(service) }, options.space);
+  const rpcs = rpcsOf(members).map((rpc) => intercepted(rpc, members));
   const admission = new Admission({ hostname, allowedHosts: options.allowedHosts, servers: () => node.servers });
   const http2 = serveHttp2({
     methods: new Map(rpcs.map((rpc) => [rpc.path, grpcMethodOf(rpc, contextOf)])),
@@ -116,16 +120,17 @@ export async function startEtcdServer(options: EtcdServerOptions): Promise<EtcdS
     },
   });
   await server.bound;
+  const upkeep = new MemberUpkeep(service, members, settings);
   return {
     port: server.port,
     async stop() {
+      upkeep.stop();
       await server.stop();
     },
   };
 }
 
-function rpcsOf({ service, address, tls }: EtcdServerOptions): readonly Rpc[] {
-  const members = new Members(service, { address, scheme: (tls ?? null) === null ? "http" : "https" });
+function rpcsOf(members: Members): readonly Rpc[] {
   return [
     ...authService(),
     ...kvService(),

@@ -23,19 +23,25 @@ export class StoreAccess {
   constructor(
     private readonly service: ServiceContext,
     private readonly caller: Caller,
+    /** The newest revision of a write that this port acknowledged to any client of the space. */
+    readonly acknowledged: { revision: number },
   ) {
     this.writes = new Coalescer(service, this.template("write", "linearizable"));
   }
 
   /** Runs the command that `append` writes. Throws what `append` throws. */
   write(append: Append, done: Done<CommandResult>): void {
-    this.writes.submit(append, (outcome) =>
-      done(outcome.kind === "done" ? readResult(new ByteReader(outcome.body)) : outcome.error),
-    );
+    this.writes.submit(append, (outcome) => {
+      if (outcome.kind === "failed") return done(outcome.error);
+      const result = readResult(new ByteReader(outcome.body));
+      this.acknowledged.revision = Math.max(this.acknowledged.revision, result.revision);
+      done(result);
+    });
   }
 
   /** Runs the query for one key that `append` writes. */
-  get(append: Append, consistency: Consistency, done: Done<ByteReader>): void {
+  get(append: Append, wanted: Consistency, done: Done<ByteReader>): void {
+    const consistency = this.sufficient(wanted);
     const gets = (this.gets[consistency] ??= new Coalescer(this.service, this.template("read", consistency)));
     gets.submit(append, (outcome) => done(outcome.kind === "done" ? new ByteReader(outcome.body) : outcome.error));
   }
@@ -57,7 +63,7 @@ export class StoreAccess {
     append(writer);
     // Unlike the native client, etcd clients do not retry after an overload error.
     const request = {
-      ...this.template("read", consistency),
+      ...this.template("read", this.sufficient(consistency)),
       group,
       hops: 0,
       count,
@@ -72,7 +78,21 @@ export class StoreAccess {
     });
   }
 
+  /** A follower acknowledges a write before it applies it. A serializable read in that interval must see the write. */
+  private sufficient(wanted: Consistency): Consistency {
+    if (wanted !== "stale") return wanted;
+    const { node, group } = this.service;
+    return (node.hosts(group) ? node.view(group).revision : 0) < this.acknowledged.revision ? "linearizable" : wanted;
+  }
+
   private template(kind: CallTemplate["kind"], consistency: Consistency): CallTemplate {
-    return { kind, consistency, caller: this.caller, label: `etcd ${kind}`, timeoutMs: requestTimeoutMs };
+    return {
+      kind,
+      consistency,
+      caller: this.caller,
+      label: `etcd ${kind}`,
+      timeoutMs: requestTimeoutMs,
+      hasOwnLimits: true,
+    };
   }
 }

@@ -9,27 +9,34 @@ import {
   readGetAnswer,
   readTxnResult,
   type Txn,
-  txnOperationsMax,
-  writeGet,
+  commandCeilings,
   writeTxn,
+  writeGetAt,
+  txnOperationsMax,
 } from "../../wire/mod.ts";
 import { done, newestRevision, written } from "./commands.ts";
 import type { EtcdContext } from "./context.ts";
 import { etcdError } from "./errors.ts";
 import { keyValueOf, noBytes, rangeOf, textOf } from "./key_values.ts";
 import type { Compare, KeyValue, RequestOp, ResponseOp, TxnRequest, TxnResponse } from "./proto/kv_messages.ts";
-import { RangeReader, readRange } from "./ranges.ts";
+import { RangeReader, readRange, ResponseBudget } from "./ranges.ts";
 import type { StoreAccess } from "./store_access.ts";
 import { checkTxn } from "./txn_checks.ts";
 import { comparisonOf, conditionFor, holds, type SeenKey, type SeenState } from "./txn_compare.ts";
 import { TxnPlan } from "./txn_plan.ts";
+import { checkRequestSize } from "./request_size.ts";
 
 export type TxnAnswer = Omit<TxnResponse, "header"> & { readonly revision: number };
 
+/** The service layer limits the queries of one request. */
+const getsPerRequest = 512;
+
 export async function runTxn(context: EtcdContext, request: TxnRequest): Promise<TxnAnswer> {
-  checkTxn(request);
+  checkTxn(request, context.settings.txnOperationsMax);
+  if (!operationsOf(request).every(({ request_range: range }) => range !== null))
+    checkRequestSize(context.settings, request);
   const { store } = context;
-  const direct = directly(request);
+  const direct = directly(request, storeLimitOf(context));
   if (direct === null) return decideAndRun(context, request);
   const { compare, then, otherwise } = direct;
   const result = await write(context, { compare, then: then.bytes, else: otherwise.bytes });
@@ -39,8 +46,10 @@ export async function runTxn(context: EtcdContext, request: TxnRequest): Promise
   return { revision: result.revision, succeeded, responses };
 }
 
-async function write({ store }: EtcdContext, txn: Txn): Promise<CommandResult> {
-  const commands = written((writer) => writeTxn(writer, txn));
+async function write(context: EtcdContext, txn: Txn): Promise<CommandResult> {
+  const { store } = context;
+  const commands = written((writer) => writeTxn(writer, txn, commandCeilings.txnOperationsMax));
+  if (commands.length > commandCeilings.valueBytesMax) throw etcdError("requestTooLarge");
 
   try {
     return done(await store.run((writer) => writer.bytes(commands)));
@@ -54,14 +63,34 @@ async function write({ store }: EtcdContext, txn: Txn): Promise<CommandResult> {
 /** The same transaction for the store; null where it has none, and for one that only reads, which needs no entry in the log. */
 function directly(
   request: TxnRequest,
+  operationsMax: number,
 ): { readonly compare: readonly Comparison[]; readonly then: TxnPlan; readonly otherwise: TxnPlan } | null {
-  const all = [...request.success, ...request.failure];
+  const all = operationsOf(request);
   if (all.every(({ request_range: range }) => range !== null) || !all.every(isPlain)) return null;
   const compare = request.compare.flatMap((wanted) => comparisonOf(wanted) ?? []);
   const then = new TxnPlan(request.success, new Map());
   const otherwise = new TxnPlan(request.failure, new Map());
-  const fits = Math.max(then.count, otherwise.count) <= txnOperationsMax;
+  const fits = Math.max(then.count, otherwise.count) <= operationsMax;
   return fits && compare.length === request.compare.length ? { compare, then, otherwise } : null;
+}
+
+/** One etcd operation can take two in the store. With the default setting, that must not require a feature level. */
+function storeLimitOf({ level, settings }: EtcdContext): number {
+  return level.isAgreed || settings.txnOperationsMax > txnOperationsMax
+    ? commandCeilings.txnOperationsMax
+    : txnOperationsMax;
+}
+
+function operationsOf({ success, failure }: TxnRequest): readonly RequestOp[] {
+  return [...success, ...failure];
+}
+
+/** A transaction that consists of serializable ranges is answered from this node's copy. */
+function consistencyOf(request: TxnRequest): "stale" | "linearizable" {
+  const all = operationsOf(request);
+  return all.length > 0 && all.every(({ request_range: range }) => range?.serializable === true)
+    ? "stale"
+    : "linearizable";
 }
 
 /** Whether an operation needs nothing that was read before. */
@@ -80,7 +109,7 @@ async function decideAndRun(context: EtcdContext, request: TxnRequest): Promise<
       return assemble(decision, await readAll(store, operations, seen.revision), seen.revision);
     const compare = conditionsOf(seen);
     const plan = new TxnPlan(operations, seen.keys);
-    if (Math.max(compare.length, plan.count) > txnOperationsMax) {
+    if (Math.max(compare.length, plan.count) > storeLimitOf(context)) {
       if (seesPrevious) throw etcdError("tooManyOps");
       seesPrevious = true; // what puts replace is read before, then, and takes no operation
       continue;
@@ -134,9 +163,11 @@ function assemble({ succeeded, parts }: Decision, responses: readonly ResponseOp
 
 async function readAll(store: StoreAccess, operations: readonly RequestOp[], revision: number): Promise<ResponseOp[]> {
   const responses: ResponseOp[] = [];
+  const budget = new ResponseBudget();
   for (const { request_range: range } of operations) {
     if (range === null) continue;
     const { kvs, more, count } = await readRange(store, { ...range, revision: range.revision || revision });
+    budget.spend(kvs);
     responses.push({ response_range: { kvs, more, count, header: { revision } } });
   }
   return responses;
@@ -149,20 +180,30 @@ async function look(store: StoreAccess, request: TxnRequest, seesPrevious: boole
   gather(request, seesPrevious, { keys, ranges });
   const wanted = [...keys.values()];
   const seen = new Map<string, SeenKey>();
-  let revision = 0;
-  if (wanted.length > 0) {
-    const answers = await store.read((writer) => wanted.forEach((key) => writeGet(writer, key)), wanted.length);
-    for (const key of wanted) {
-      const { state, revision: at } = readGetAnswer(answers);
+  const consistency = consistencyOf(request);
+  let first: number | null = null;
+  for (let start = 0; start < wanted.length; start += getsPerRequest) {
+    const page = wanted.slice(start, start + getsPerRequest);
+    const at = first;
+    const answers = await store.read(
+      (writer) => page.forEach((key) => writeGetAt(writer, { key, revision: at })),
+      page.length,
+      consistency,
+    );
+    for (const key of page) {
+      const { state, revision } = readGetAnswer(answers);
       seen.set(textOf(key), { key, state: state === null ? null : keyValueOf(key, state) });
-      revision = at;
+      first ??= revision;
     }
-  } else revision = await newestRevision(store);
+  }
+  const revision = first ?? (await newestRevision(store, consistency));
   const found = new Map<Compare, readonly KeyValue[]>();
+  const budget = new ResponseBudget();
   for (const compare of ranges) {
-    const reader = new RangeReader(store, "linearizable", revision);
+    const reader = new RangeReader(store, consistency, revision);
     const range = rangeOf(compare.key, compare.range_end);
     found.set(compare, (await reader.items(range, { limit: null, keysOnly: false })).kvs);
+    budget.spend(found.get(compare) ?? []);
   }
   return { revision, keys: seen, ranges: found };
 }

@@ -1,12 +1,12 @@
 /** What etcd refuses about a transaction before it runs it. */
-import { txnOperationsMax } from "../../wire/mod.ts";
+
 import { etcdError } from "./errors.ts";
 import { checkPut, rangeOf, textOf } from "./key_values.ts";
 import type { RequestOp, TxnRequest } from "./proto/kv_messages.ts";
 import { checkRange } from "./ranges.ts";
 
 /** Throws the first thing that is wrong. */
-export function checkTxn(request: TxnRequest): void {
+export function checkTxn(request: TxnRequest, txnOperationsMax: number): void {
   checkOperations(request, txnOperationsMax);
   writesOf(request.success);
   writesOf(request.failure);

@@ -1,6 +1,6 @@
 /** The comparisons of transactions: as the store has them, and decided here from what was read. */
 import type { Comparison } from "../../wire/mod.ts";
-import { rangeOf, textOf } from "./key_values.ts";
+import { rangeOf, textOf, leaseOf } from "./key_values.ts";
 import { type Compare, compareResults, compareTargets, type KeyValue } from "./proto/kv_messages.ts";
 import type { Id } from "./proto/schema.ts";
 
@@ -34,9 +34,16 @@ export function comparisonOf(compare: Compare): Comparison | null {
   const about = comparedKeys(compare);
   const relation = relations[compareResults[compare.result] ?? "EQUAL"];
   const target = targets[compareTargets[compare.target] ?? "VERSION"];
-  const operand = target === "value" ? compare.value : compare[target];
+  const operand = target === "value" ? compare.value : operandOf(compare, target);
   if (typeof operand === "bigint") return null;
   return typeof operand === "number" && operand < 0 ? null : { ...about, relation, target, operand };
+}
+
+function operandOf(compare: Compare, target: "version" | "create_revision" | "mod_revision" | "lease"): Id {
+  const relation = compareResults[compare.result];
+  return target === "lease" && (relation === "EQUAL" || relation === "NOT_EQUAL")
+    ? leaseOf(compare.lease)
+    : compare[target];
 }
 
 function comparedKeys({ key, range_end }: Compare): Pick<Comparison, "key" | "end"> {
@@ -81,7 +88,7 @@ function differenceOf(compare: Compare, kv: KeyValue | null): number {
   const name = compareTargets[compare.target];
   if (name === undefined) return 0;
   const target = targets[name];
-  if (target !== "value") return order(kv === null ? 0 : kv[target], compare[target]);
+  if (target !== "value") return order(kv === null ? 0 : kv[target], operandOf(compare, target));
   return kv === null ? NaN : Buffer.compare(kv.value, compare.value);
 }
 

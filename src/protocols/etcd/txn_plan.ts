@@ -7,7 +7,7 @@ import { written } from "./commands.ts";
 import { etcdError } from "./errors.ts";
 import { keyValueOf, leaseOf, rangeOf, textOf } from "./key_values.ts";
 import type { KeyValue, PutRequest, RangeRequest, RequestOp, ResponseOp } from "./proto/kv_messages.ts";
-import { choose, type FoundRange, RangeReader, readRange } from "./ranges.ts";
+import { choose, type FoundRange, RangeReader, readRange, ResponseBudget } from "./ranges.ts";
 import type { StoreAccess } from "./store_access.ts";
 import type { SeenKey } from "./txn_compare.ts";
 
@@ -22,6 +22,7 @@ export class TxnPlan {
   /** How many operations of the store it takes. */
   count = 0;
   private readonly branch = new ByteWriter();
+  private readonly budget = new ResponseBudget();
   /** What ranges at older revisions hold, which no transaction changes. */
   private readonly past = new Map<RangeRequest, FoundRange>();
 
@@ -39,8 +40,12 @@ export class TxnPlan {
 
   /** Reads the ranges that are wanted as they were. Throws where that revision cannot be read. */
   async readPast(store: StoreAccess): Promise<void> {
-    for (const { request_range: range } of this.operations)
-      if (range !== null && range.revision !== 0) this.past.set(range, await readRange(store, range));
+    for (const { request_range: range } of this.operations) {
+      if (range === null || range.revision === 0) continue;
+      const found = await readRange(store, range);
+      this.budget.spend(found.kvs);
+      this.past.set(range, found);
+    }
   }
 
   /** The answers in the order of the operations. */
@@ -57,6 +62,7 @@ export class TxnPlan {
       const { request_range: range, request_put: put, request_delete_range: remove } = operation;
       const wanted = this.queriedRange(operation);
       const keys = wanted === null ? [] : await this.keysOf(results.next().value, wanted, { store, result, place });
+      this.budget.spend(keys);
       if (range !== null) {
         const past = this.past.get(range);
         const { kvs, more } = past ?? choose(keys, range);

@@ -1,99 +1,130 @@
 /** The Watch service of etcd: any number of watches on one stream, each with every change once and in order. */
+import type { Rules } from "../../auth/rules.ts";
 import { grpcCodes, type GrpcStatus } from "../../net/http2/mod.ts";
-import { type EtcdContext, headerOf } from "./context.ts";
-import { etcdError, statusOfError } from "./errors.ts";
+import { changesProblem } from "../../wire/mod.ts";
+import { newestRevision } from "./commands.ts";
+import { type EtcdContext, headerOf, callOf } from "./context.ts";
+import { etcdError, statusOfFailure } from "./errors.ts";
+import { keepKnown, problemWithWatch } from "./permission.ts";
 import { WatchRequest, WatchResponse, type WatchCreateRequest } from "./proto/kv_messages.ts";
 import type { MessageOf } from "./proto/schema.ts";
-import { type Rpc, type RpcCall, type Sink, streaming, type StreamReceiver } from "./rpc.ts";
-import { keepKnown, problemWithWatch } from "./permission.ts";
-import { newestRevision } from "./commands.ts";
-import { ProaError } from "../../lib/errors.ts";
-import { queryOf, RangeWatch } from "./range_watch.ts";
+import { queryOf, RangeWatch, type WatchOwner } from "./range_watch.ts";
+import { type Rpc, type Sink, streaming, type StreamReceiver } from "./rpc.ts";
+import { WatchOutbox } from "./watch_outbox.ts";
+import { deny } from "../../service/call.ts";
 
-/** How long a cluster may be without a leader before clients that ask for one are told. Milliseconds. */
-const leaderlessMsMax = 3000;
-/** Stands for all watches of a stream, and for none. */
+/** The ID in a progress response for the whole stream, and in the refusal of a watch. */
 const noWatch = -1;
+/** etcd's lower bound for the progress interval. Milliseconds. */
+const progressMsMin = 100;
 
-export function watchService(): readonly Rpc[] {
+type Request = MessageOf<typeof WatchRequest>;
+
+/** What is open on one etcd port. */
+export interface WatchCounts {
+  watches: number;
+}
+
+export function watchService(counts: WatchCounts = { watches: 0 }): readonly Rpc[] {
   return [
     streaming(
       ["/etcdserverpb.Watch/Watch", "/v3/watch"],
       WatchRequest,
       WatchResponse,
-      ({ context, metadata }, sink) => {
-        return new WatchStream(context, metadata, sink);
-      },
+      ({ context }, sink) => new WatchStream(context, sink, counts),
     ),
   ];
 }
 
-class WatchStream implements StreamReceiver<MessageOf<typeof WatchRequest>> {
+class WatchStream implements StreamReceiver<Request>, WatchOwner {
+  readonly outbox: WatchOutbox;
   private readonly watches = new Map<number, RangeWatch>();
+  /** These watches take turns to read the history. */
+  private readonly behind = new Set<RangeWatch>();
+  private isCatchingUp = false;
+  private isClosed = false;
   private nextId = 0;
+  private checkedRules: Rules | null = null;
   private readonly stopListening: () => void;
-  private cancelTimer: (() => void) | null = null;
-  private checked: Promise<void> = Promise.resolve();
+  /** The lowest revision that answers the pending progress request; null if none is pending. */
+  private progressWanted: number | null = null;
+  private cancelProgressWait: (() => void) | null = null;
+  private cancelProgressTimer: (() => void) | null = null;
+  /** The last of the requests that wait for an asynchronous check. Null until a request needs one. */
+  private checked: Promise<void> | null = null;
 
   constructor(
-    private readonly context: EtcdContext,
-    metadata: RpcCall["metadata"],
+    readonly context: EtcdContext,
     private readonly sink: Sink<Partial<WatchResponse>>,
+    private readonly counts: WatchCounts,
   ) {
-    const needsLeader = metadata("hasleader") === "true";
-    this.stopListening = needsLeader ? this.watchLeader() : (): void => undefined;
+    this.outbox = new WatchOutbox(context, sink);
+    this.stopListening = context.service.node.onChange(() => this.checkPermissions());
   }
 
-  /** Where the cluster has users, or the space is elsewhere, each request waits until those before it were looked at. */
-  message(request: MessageOf<typeof WatchRequest>): void {
+  message(request: Request): void {
     const { access, node, group } = this.context.service;
-    const isHere = node.hosts(group);
-    if (!access.rules.enabled && isHere) return this.take(request);
-    this.checked = this.checked.then(async () => {
-      if (!isHere) await this.findRevision();
-      const { create_request: create } = request;
-      const query = create === null ? null : queryOf(create, { from: 0 });
-      const problem = query === null ? null : await problemWithWatch(this.context, query);
-      if (problem === null) {
-        keepKnown(this.context);
-        this.take(request);
-      } else this.refuse(asGoError(statusOfError(problem, this.context.user)));
-    });
+    if (this.checked === null && !access.rules.enabled && node.hosts(group)) return this.handle(request);
+    this.checked = (this.checked ?? Promise.resolve())
+      .then(() => this.checkAndHandle(request))
+      .catch((error: unknown) => this.fail(error));
   }
 
-  /** What happens from now on: a node without the space learns from others which revision that is. */
-  private async findRevision(): Promise<void> {
-    try {
-      await newestRevision(this.context.store);
-    } catch (error) {
-      if (!(error instanceof ProaError)) throw error; // the watch itself will say it
-    }
-  }
-
-  private take({
-    create_request: create,
-    cancel_request: cancel,
-    progress_request: progress,
-  }: MessageOf<typeof WatchRequest>): void {
-    if (create !== null) this.create(create);
-    else if (cancel !== null) this.cancel(cancel.watch_id);
-    else if (progress !== null) void this.report();
-  }
-
-  /** What was asked for is still delivered. */
   ended(): void {
-    // Nothing ends with it: clients that only listen close their side.
+    // Clients that only listen close their side of the stream, so the watches continue.
   }
 
   drained(): void {
-    for (const watch of this.watches.values()) watch.resume();
+    this.outbox.flush();
+    this.scheduleCatchUp();
+    if (this.progressWanted !== null) this.context.service.clock.defer(() => this.answerProgress());
   }
 
   cancelled(): void {
+    this.isClosed = true;
     this.stopListening();
-    this.cancelTimer?.();
-    for (const watch of this.watches.values()) watch.stop();
-    this.watches.clear();
+    this.cancelProgressTimer?.();
+    this.cancelProgressWait?.();
+    for (const watch of this.watches.values()) this.remove(watch);
+  }
+
+  onBehind(watch: RangeWatch): void {
+    this.behind.add(watch);
+    this.scheduleCatchUp();
+  }
+
+  /** Ends the stream when its user loses the permission for a watch, even if the watch is idle. */
+  private checkPermissions(): void {
+    const {
+      service: { access, space },
+      user,
+    } = this.context;
+    if (access.rules === this.checkedRules) return;
+    this.checkedRules = access.rules;
+    for (const { range } of this.watches.values()) {
+      const denial = access.problemWithQuery(user, range, space);
+      if (denial !== null) return this.fail(deny(callOf(this.context, "etcd watch"), denial));
+    }
+  }
+
+  private async checkAndHandle(request: Request): Promise<void> {
+    if (this.isClosed) return;
+    const { context } = this;
+    const { create_request: create } = request;
+    const denial = create === null ? null : await problemWithWatch(context, queryOf(create));
+    if (denial !== null) return this.refuse(asGoError(statusOfFailure(denial, context.user)));
+    if (create !== null) keepKnown(context);
+    // A node that does not host the space learns the current revision from a node that does.
+    if (!context.service.node.hosts(context.service.group)) await newestRevision(context.store);
+    this.handle(request);
+  }
+
+  private handle({ create_request: create, cancel_request: cancel, progress_request: progress }: Request): void {
+    if (this.isClosed) return;
+    if (create !== null) this.create(create);
+    else if (cancel !== null) this.cancel(cancel.watch_id);
+    else if (progress !== null) this.progressWanted = headerOf(this.context).revision;
+    this.answerProgress();
   }
 
   private create(request: WatchCreateRequest): void {
@@ -101,55 +132,94 @@ class WatchStream implements StreamReceiver<MessageOf<typeof WatchRequest>> {
     if (isEmptyRange(request)) return this.refuse("mvcc: watcher range is empty");
     if (wanted !== 0 && this.watches.has(wanted))
       return this.refuse("mvcc: duplicate watch ID provided on the WatchStream");
+    if (changesProblem({ start: request.key, end: request.range_end }) !== null)
+      return this.refuse(etcdError("requestTooLarge").message);
+    if (this.counts.watches >= this.context.service.limits.watchersMax)
+      return this.refuse(etcdError("tooManyRequests").message);
     while (wanted === 0 && this.watches.has(this.nextId)) this.nextId++;
-    const id = wanted === 0 ? this.nextId++ : wanted;
-    const header = headerOf(this.context);
-    this.sink.send({ header, watch_id: id, created: true });
-    const watch = new RangeWatch(this.context, request, {
-      id,
-      from: start === 0 ? header.revision + 1 : start,
-      sink: this.sink,
-      ended: () => this.watches.delete(id),
-    });
-    this.watches.set(id, watch);
-    watch.resume();
+    const watch = new RangeWatch(this, wanted === 0 ? this.nextId++ : wanted, request);
+    const { revision } = headerOf(this.context);
+    this.watches.set(watch.id, watch);
+    this.counts.watches++;
+    watch.resume(start === 0 ? revision + 1 : Math.max(1, start));
+    if (watch.wantsProgress && this.cancelProgressTimer === null) this.startProgressTimer();
+    this.outbox.notify({ watch_id: watch.id, created: true }, revision);
   }
 
   private refuse(reason: string): void {
-    const header = headerOf(this.context);
-    this.sink.send({ header, watch_id: noWatch, created: true, canceled: true, cancel_reason: reason });
+    this.outbox.notify({ watch_id: noWatch, created: true, canceled: true, cancel_reason: reason });
   }
 
-  private cancel(id: number): void {
+  private cancel(id: number, compactRevision = 0): void {
     const watch = this.watches.get(id);
     if (watch === undefined) return;
+    this.remove(watch);
+    this.outbox.notify({ watch_id: id, canceled: true, compact_revision: compactRevision });
+  }
+
+  private remove(watch: RangeWatch): void {
     watch.stop();
-    this.watches.delete(id);
-    this.sink.send({ header: headerOf(this.context), watch_id: id, canceled: true });
+    this.watches.delete(watch.id);
+    this.behind.delete(watch);
+    this.counts.watches--;
   }
 
-  /** Says up to which revision nothing is missing on any watch of the stream. */
-  private async report(): Promise<void> {
-    const { revision } = headerOf(this.context);
-    await Promise.all([...this.watches.values()].map((watch) => watch.reach(revision)));
-    this.sink.send({ header: headerOf(this.context, revision), watch_id: noWatch });
+  private fail(error: unknown): void {
+    this.cancelled();
+    this.sink.end(statusOfFailure(error, this.context.user));
   }
 
-  /** Ends the stream once there has been no leader for a while: the client then asks another node. */
-  private watchLeader(): () => void {
-    const { node, router, group, clock } = this.context.service;
-    const look = (): void => {
-      const hasLeader = router.viewOf(group).leader !== null;
-      if (hasLeader) this.cancelTimer?.();
-      if (hasLeader) this.cancelTimer = null;
-      else
-        this.cancelTimer ??= clock.at(clock.now() + leaderlessMsMax, () => {
-          this.cancelled();
-          this.sink.end(etcdError("noLeader"));
-        });
-    };
-    look();
-    return node.onChange(look);
+  private scheduleCatchUp(): void {
+    if (this.isCatchingUp || this.behind.size === 0) return;
+    this.isCatchingUp = true;
+    this.context.service.clock.defer(() => void this.catchUp().catch((error: unknown) => this.fail(error)));
+  }
+
+  private async catchUp(): Promise<void> {
+    for (const watch of this.behind) {
+      if (!this.outbox.isIdle) break; // `drained` continues.
+      this.behind.delete(watch);
+      const compactRevision = await watch.catchUp();
+      if (compactRevision !== null) this.cancel(watch.id, compactRevision);
+      await new Promise<void>((resolve) => this.context.service.clock.defer(resolve));
+    }
+    this.isCatchingUp = false;
+    this.answerProgress();
+  }
+
+  /** Clients resume from a progress revision, so it is sent only after all events up to it, and after no later event. */
+  private answerProgress(): void {
+    const { progressWanted, watches, outbox } = this;
+    if (progressWanted === null || this.isCatchingUp || this.behind.size > 0 || !outbox.isIdle) return;
+    this.cancelProgressWait?.();
+    const revision = Math.max(progressWanted, outbox.sentRevision);
+    let hasStarted = watches.size > 0;
+    for (const { feed, startRevision } of watches.values()) {
+      if (feed !== null && feed.revision < revision) {
+        this.cancelProgressWait = feed.onceAdvanced(() => this.answerProgress());
+        return;
+      }
+      hasStarted &&= startRevision <= revision;
+    }
+    this.progressWanted = null;
+    if (hasStarted) outbox.notify({ watch_id: noWatch }, revision); // Otherwise etcd does not answer either.
+  }
+
+  private startProgressTimer(): void {
+    const {
+      service: { clock },
+      settings,
+    } = this.context;
+    this.cancelProgressTimer = clock.at(clock.now() + Math.max(progressMsMin, settings.watchProgressMs), () => {
+      this.startProgressTimer();
+      const { isIdle } = this.outbox;
+      for (const watch of this.watches.values()) {
+        const revision = watch.progressRevision;
+        if (isIdle && watch.wantsProgress && !watch.hasSent && revision !== null)
+          this.outbox.notify({ watch_id: watch.id }, revision);
+        watch.hasSent = false;
+      }
+    });
   }
 }
 
@@ -158,9 +228,8 @@ function isEmptyRange({ key, range_end: end }: WatchCreateRequest): boolean {
   return !isOpen && Buffer.compare(key, end) >= 0;
 }
 
-/** The text of a status as a server in Go has it, which clients look for in the reason why a watch ended. */
-function asGoError(status: GrpcStatus | null): string {
-  const { code, message } = status ?? { code: grpcCodes.unknown, message: "" };
+/** Formats a status as grpc-go does. Clients match this text in the cancel reason. */
+function asGoError({ code, message }: GrpcStatus): string {
   const [name = "unknown"] = Object.entries(grpcCodes).find(([, number]) => number === code) ?? [];
   return `rpc error: code = ${name.charAt(0).toUpperCase()}${name.slice(1)} desc = ${message}`;
 }

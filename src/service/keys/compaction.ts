@@ -1,9 +1,10 @@
 /** Compacts the history on request. Only the leader knows whether a revision exists yet. */
 import { ByteWriter } from "../../lib/byte_writer.ts";
 import { ProaError } from "../../lib/errors.ts";
-import { readHistoryAnswer, readResult, writeCompact, writeHistory } from "../../wire/mod.ts";
+import { readHistoryAnswer, readResult, writeCompact, writeHistory, levelOf } from "../../wire/mod.ts";
 import { type Call, submit, submitHere } from "../call.ts";
 import { operation, requireLeader } from "../operation.ts";
+import { groupZero } from "../group.ts";
 
 /** Discards the versions before a revision. Rejects with FUTURE_REVISION or COMPACTED. */
 export const compactHistory = operation<number, { readonly revision: number; readonly compacted_revision: number }>({
@@ -30,7 +31,7 @@ async function compact(call: Call, wanted: number): Promise<number> {
       revision: compactedRevision,
     });
   const writer = new ByteWriter(16);
-  writeCompact(writer, wanted);
+  writeCompact(writer, wanted, { retain: call.context.node.view(groupZero).level >= levelOf.etcd });
   await submitHere(call, writer.peek(), readResult);
   return revision;
 }

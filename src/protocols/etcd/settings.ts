@@ -1,0 +1,47 @@
+/** The settings of a node's etcd API, with their defaults. */
+
+export interface EtcdSettings {
+  /** The member name. Null selects `<cluster>-<id>`. */
+  readonly name: string | null;
+  /** The client URLs in the member list. If empty, the URL of the etcd port is listed. */
+  readonly clientUrls: readonly string[];
+  /** The peer URLs in the member list. If empty, the URL of the replication port is listed. */
+  readonly peerUrls: readonly string[];
+  /** The size limit of a request that writes. Bytes. */
+  readonly requestBytesMax: number;
+  /** The limit on the comparisons of a transaction and on the operations of each branch. */
+  readonly txnOperationsMax: number;
+  /** How often an idle watch with `progress_notify` receives a progress notification. Milliseconds. */
+  readonly watchProgressMs: number;
+  /** How long a token stays valid after its last use. Milliseconds. */
+  readonly tokenTtlMs: number;
+  /** `member add --learner` is refused once the cluster has this many learners. */
+  readonly learnersMax: number;
+}
+
+/** Settings that are left out or undefined take their defaults. */
+export type EtcdOptions = { readonly [Name in keyof EtcdSettings]?: EtcdSettings[Name] | undefined };
+
+export function etcdSettings({
+  name = null,
+  clientUrls = [],
+  peerUrls = [],
+  requestBytesMax = 1.5 * 1024 * 1024,
+  txnOperationsMax = 128,
+  watchProgressMs = 600_000,
+  tokenTtlMs = 3_600_000,
+  learnersMax = Infinity,
+}: EtcdOptions = {}): EtcdSettings {
+  return { name, clientUrls, peerUrls, requestBytesMax, txnOperationsMax, watchProgressMs, tokenTtlMs, learnersMax };
+}
+
+/** The largest gRPC message that is accepted, and the size of watch fragments. etcd adds the same overhead. Bytes. */
+export function messageBytesMaxOf({ requestBytesMax }: EtcdSettings): number {
+  return requestBytesMax + 512 * 1024;
+}
+
+/** The `host:port` of a member URL, or null if the URL is not `http[s]://host:port`. */
+export function addressOfUrl(url: string): string | null {
+  const [, address = null, port] = /^https?:\/\/((?:\[[\da-fA-F:.]+\]|[\w.-]{1,253}):(\d{1,5}))\/?$/.exec(url) ?? [];
+  return Number(port) >= 1 && Number(port) <= 65_535 ? address : null;
+}

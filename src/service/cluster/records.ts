@@ -1,0 +1,28 @@
+/** Reads and writes cluster records from any node. The operation that uses a record authorizes its own caller. */
+import { ByteWriter } from "../../lib/byte_writer.ts";
+import { ProaError } from "../../lib/errors.ts";
+import type { NodeService } from "../../node/mod.ts";
+import { levelOf, readResult, type RecordChange, writeRecordChanges } from "../../wire/mod.ts";
+import { ownCaller } from "../access/access.ts";
+import { type Call, inCluster, newestRevision, submit } from "../call.ts";
+import { agreeOnLevel } from "./level.ts";
+
+/** The records, including every change that was acknowledged before the call. */
+export async function newestRecords(call: Call): Promise<NodeService["records"]> {
+  await newestRevision({ ...inCluster(call), caller: ownCaller });
+  return call.context.node.records;
+}
+
+/** Applies `changes` atomically. Returns false if a condition fails. Throws TOO_LARGE if the records are full. */
+export async function changeRecords(call: Call, changes: readonly RecordChange[]): Promise<boolean> {
+  const writer = new ByteWriter();
+  writeRecordChanges(writer, changes);
+  await agreeOnLevel(call, levelOf.records);
+  const batch = { kind: "write", consistency: "linearizable", count: 1, body: writer.take() } as const;
+  const { status } = await submit({ ...inCluster(call), caller: ownCaller }, batch, readResult);
+  if (status === "ok") return true;
+  if ((await newestRecords(call)).after(changes) !== "full") return false;
+  throw new ProaError("TOO_LARGE", "Cannot store the change: the cluster records are full", {
+    hint: "revoke unused join tokens: proa token ls",
+  });
+}
