@@ -121,7 +121,7 @@ test("the limits on request size and operations are settings", () =>
   withEtcd(
     3,
     async (client) => {
-      await put(client, "large", "v".repeat(3 * 1024 * 1024));
+      await put(client, "large", "v".repeat(7 * 1024 * 1024));
       const keys = Array.from({ length: 1100 }, (_, at) => `k${at}`);
       const then = keys.map((key) => opPut(key, "1", { prev_kv: true }));
       expect(await txn(client, { if: keys.map((key) => is(key, 0)), then })).toMatch(/^then(, put){1100}$/);

@@ -1,10 +1,11 @@
 /** The Cluster service of etcd: the members, and how they change. */
 import { ProaError } from "../../lib/errors.ts";
 import type { MembershipRequest } from "../../node/mod.ts";
+import type { MemberRecord } from "../../service/cluster/member_record.ts";
 import { changeMembers } from "../../service/cluster/members.ts";
 import { clusterCallOf, type EtcdContext, headerOf } from "./context.ts";
 import { EtcdError, etcdError, type EtcdErrorName } from "./errors.ts";
-import { defaultServiceAddress, type MemberRecord, type Members } from "./members.ts";
+import { defaultServiceAddress, type Members } from "./members.ts";
 import {
   MemberAddRequest,
   MemberAddResponse,

@@ -4,7 +4,7 @@ import { ByteWriter } from "../../lib/byte_writer.ts";
 import { crc32 } from "../../lib/checksum.ts";
 import { paddingAfter } from "../../storage/padded_snapshot.ts";
 import { compactedRevision } from "./commands.ts";
-import { type EtcdContext, headerOf } from "./context.ts";
+import { type EtcdContext, headerOf, callOf } from "./context.ts";
 import { EtcdError, etcdError, statusOfError } from "./errors.ts";
 import {
   AlarmRequest,
@@ -29,9 +29,16 @@ import { grpcCodes } from "../../net/http2/mod.ts";
 import { ensureRoot } from "./permission.ts";
 import { RangeReader } from "./ranges.ts";
 import { type Rpc, type Sink, streaming, type StreamReceiver, unary } from "./rpc.ts";
+import { ProaError } from "../../lib/errors.ts";
+import { transferLeadership } from "../../service/cluster/leadership.ts";
 
 /** The version of etcd whose API this is: clients ask for it before they use what is newer. */
-export const etcdVersion = "3.4.37";
+export const etcdVersion = "3.6.5";
+/** The cluster and storage versions have no patch level. */
+export const etcdClusterVersion = "3.6.0";
+
+/** The reported size of an empty store. etcdctl divides by the size. Bytes. */
+const sizeMin = 4096;
 
 /** While the client has so much unread, the snapshot waits. Bytes. */
 const unreadBytesMax = 1024 * 1024;
@@ -124,8 +131,11 @@ function statusOf(context: EtcdContext): Partial<MessageOf<typeof StatusResponse
   return {
     header: headerOf(context),
     version: etcdVersion,
-    dbSize: memory.values + memory.history,
-    dbSizeInUse: memory.values,
+    dbSize: Math.max(sizeMin, memory.values + memory.history),
+    dbSizeInUse: Math.max(sizeMin, memory.values),
+    dbSizeQuota: node.spaces.byId(group)?.quotaBytes ?? 0,
+    storageVersion: etcdClusterVersion,
+    downgradeInfo: { enabled: false, targetVersion: "" },
     leader: status.leader ?? 0,
     raftIndex: status.commit_index,
     raftAppliedIndex: status.applied_index,
@@ -135,17 +145,18 @@ function statusOf(context: EtcdContext): Partial<MessageOf<typeof StatusResponse
   };
 }
 
-async function moveLeader({ service: { node, group } }: EtcdContext, target: number): Promise<void> {
+async function moveLeader(context: EtcdContext, target: number): Promise<void> {
+  const { node, group } = context.service;
   if (!node.hosts(group)) throw etcdError("notLeader");
   const { members, role } = node.status(group);
   if (role !== "leader") throw etcdError("notLeader");
   if (!members.voters.includes(target)) throw etcdError("badLeaderTransferee");
   if (target === node.id) return;
-  const outcome = await new Promise<Parameters<Parameters<typeof node.transferLeader>[2]>[0]>((resolve) => {
-    node.transferLeader(group, target, resolve);
-  });
-  if (outcome.kind === "transferred") return;
-  throw outcome.kind === "timedOut" ? etcdError("timeout") : etcdError("leaderChanged");
+  try {
+    await transferLeadership(callOf(context), target);
+  } catch (error) {
+    throw error instanceof ProaError && error.code.startsWith("TRANSFER_") ? etcdError("timeout") : error;
+  }
 }
 
 /** A digest of all keys as they are at a revision on this node: the same on every node. */
@@ -221,7 +232,7 @@ class SnapshotSender implements StreamReceiver<unknown> {
     const send = (blob: Uint8Array, remaining_bytes: number): void => {
       hash.update(blob);
       sentBytes += blob.length;
-      this.sink.send({ header: headerOf(this.context), blob, remaining_bytes, version: etcdVersion });
+      this.sink.send({ header: headerOf(this.context), blob, remaining_bytes, version: etcdClusterVersion });
     };
     const stream = snapshot.stream().getReader();
     for (let next = await stream.read(); !next.done; next = await stream.read()) {
@@ -230,7 +241,12 @@ class SnapshotSender implements StreamReceiver<unknown> {
       if (this.gone) return stream.cancel();
     }
     send(paddingAfter(sentBytes), 1);
-    this.sink.send({ header: headerOf(this.context), blob: hash.digest(), remaining_bytes: 0, version: etcdVersion });
+    this.sink.send({
+      header: headerOf(this.context),
+      blob: hash.digest(),
+      remaining_bytes: 0,
+      version: etcdClusterVersion,
+    });
     this.sink.end();
   }
 

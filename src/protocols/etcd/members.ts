@@ -1,5 +1,4 @@
 /** The names and URLs of members. They are cluster records, so the list is complete while members are down. */
-import { z } from "zod";
 import { ProaError } from "../../lib/errors.ts";
 import { isRecord, parseJson } from "../../lib/json.ts";
 import type { NodeService } from "../../node/mod.ts";
@@ -10,28 +9,12 @@ import type { ServiceContext } from "../../service/context.ts";
 import { groupZero } from "../../service/group.ts";
 import type { Member } from "./proto/cluster_messages.ts";
 import type { EtcdSettings } from "./settings.ts";
+import { memberRecord, type MemberRecord } from "../../service/cluster/member_record.ts";
 
 const recordPrefix = "etcd/members/";
 /** How long the status of a member without a record is cached. Milliseconds. */
 const statusCacheMs = 10_000;
 export const statusTimeoutMs = 1000;
-
-const memberRecord = z
-  .object({
-    /** A cluster that was restored from a backup ignores the records of the original. */
-    cluster: z.string(),
-    /** Missing until the member has started. */
-    name: z.string(),
-    clientURLs: z.array(z.string()).readonly(),
-    peerURLs: z.array(z.string()).readonly(),
-    /** Set by `member update`, and listed instead of `peerURLs`. */
-    updatedURLs: z.array(z.string()).readonly(),
-    /** Set by `member add`. A voter is a Raft learner until it has caught up. */
-    addedAs: z.enum(["voter", "learner"]),
-  })
-  .partial();
-
-export type MemberRecord = z.infer<typeof memberRecord>;
 
 export class Members {
   private readonly clusterId: string;

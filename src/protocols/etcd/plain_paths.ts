@@ -7,7 +7,7 @@ import { scrapeMetrics } from "../../service/metrics/scrape.ts";
 import { clusterCallOf } from "./context.ts";
 import { statusOfError } from "./errors.ts";
 import { errorAnswer, wrongMethod } from "./json_gateway.ts";
-import { etcdVersion } from "./maintenance_service.ts";
+import { etcdVersion, etcdClusterVersion } from "./maintenance_service.ts";
 import type { ContextOf } from "./rpc.ts";
 
 const json = { "content-type": "application/json" };
@@ -56,4 +56,4 @@ export class PlainPaths {
   }
 }
 
-const versions = { etcdserver: etcdVersion, etcdcluster: "3.4.0" };
+const versions = { etcdserver: etcdVersion, etcdcluster: etcdClusterVersion, storage: etcdClusterVersion };

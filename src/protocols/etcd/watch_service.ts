@@ -1,5 +1,4 @@
 /** The Watch service of etcd: any number of watches on one stream, each with every change once and in order. */
-import type { Rules } from "../../auth/rules.ts";
 import { grpcCodes, type GrpcStatus } from "../../net/http2/mod.ts";
 import { changesProblem } from "../../wire/mod.ts";
 import { newestRevision } from "./commands.ts";
@@ -44,7 +43,7 @@ class WatchStream implements StreamReceiver<Request>, WatchOwner {
   private isCatchingUp = false;
   private isClosed = false;
   private nextId = 0;
-  private checkedRules: Rules | null = null;
+  private checkedRules: object | null = null;
   private readonly stopListening: () => void;
   /** The lowest revision that answers the pending progress request; null if none is pending. */
   private progressWanted: number | null = null;

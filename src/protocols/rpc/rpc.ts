@@ -54,6 +54,9 @@ export interface RpcServiceOptions {
 /** The names of requests in the audit log. */
 const labels = { write: "frame write", read: "frame read", watch: "frame watch", status: "frame status" } as const;
 
+/** A write of the etcd API that another node forwards may be as large as a log entry. Bytes. */
+const forwardedBytesMax = 8 * 1024 * 1024;
+
 export class RpcService implements WebSocketHandler {
   readonly messageBytesMax: number;
   private readonly options: RpcServiceOptions;
@@ -62,7 +65,7 @@ export class RpcService implements WebSocketHandler {
 
   constructor(options: RpcServiceOptions) {
     this.options = options;
-    this.messageBytesMax = options.context.limits.messageBytesMax;
+    this.messageBytesMax = Math.max(options.context.limits.messageBytesMax, forwardedBytesMax);
   }
 
   open(socket: ServerWebSocket, handshake: ServerRequest): WebSocketReceiver {
@@ -100,6 +103,8 @@ class RpcSession implements WebSocketReceiver {
   message(frame: Uint8Array): void {
     if (this.closed || this.isTooSlow()) return;
     const request = this.decode(frame);
+    if (frame.length > this.options.context.limits.messageBytesMax && (request?.hops ?? 0) === 0)
+      return this.drop(1009, "the message is too large");
     if (request === null) return;
     const group = this.groupOf(request);
     if (group === null) this.findGroup(request).catch((error: unknown) => reportInternalError("request", error));

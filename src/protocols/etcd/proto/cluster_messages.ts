@@ -48,6 +48,7 @@ export const AlarmRequest = message({
 });
 const AlarmMember = message({ memberID: id(1), alarm: enumeration(2, alarmTypes) });
 export const AlarmResponse = message({ header, alarms: many(one(2, () => AlarmMember)) });
+const DowngradeInfo = message({ enabled: bool(1), targetVersion: string(2) });
 export const StatusRequest = message({});
 export const StatusResponse = message({
   header,
@@ -60,6 +61,9 @@ export const StatusResponse = message({
   errors: many(string(8)),
   dbSizeInUse: int64(9),
   isLearner: bool(10),
+  storageVersion: string(11),
+  dbSizeQuota: int64(12),
+  downgradeInfo: one(13, () => DowngradeInfo),
 });
 export const DefragmentRequest = message({});
 export const DefragmentResponse = message({ header });
