@@ -20,6 +20,7 @@
  *     views/              keys and history as they were, while an image is written
  *     images/             the whole state as bytes, for snapshots
  */
+export type { ImportedLease, ImportedVersion } from "./imported_state.ts";
 export type { LeaseClock } from "./lease_queries.ts";
 export type { LeaseListener, LeaseTime } from "./leases.ts";
 export type { LongRead } from "./long_read.ts";

@@ -24,6 +24,7 @@ import { answerLease, answerLeases } from "./lease_queries.ts";
 import { batchKeysMax, KeyBatch, noRow } from "./memory/mod.ts";
 import type { LeaseListener, LeaseTime } from "./leases.ts";
 import { growthBy } from "./growth.ts";
+import { type ImportedState, importState } from "./imported_state.ts";
 import { LongRead } from "./long_read.ts";
 import { answerCount, answerGet, answerHistory, isReadable } from "./queries.ts";
 import type { ImageSink, ImageSource, ReadEnd, ReadOptions, StateMachine, StoreMemory } from "./state_machine.ts";
@@ -31,6 +32,7 @@ import { StoreBefore, markOf } from "./store_before.ts";
 import type { Records } from "./records.ts";
 import type { Spaces } from "./spaces.ts";
 import { StoreState } from "./store_state.ts";
+import { Pace } from "./work.ts";
 
 /** How many times the memory that the settings allow the history may take for clients that read page by page. */
 const heldBytesFactor = 4;
@@ -53,6 +55,14 @@ export class Store implements StateMachine {
   /** `hashSeed` is for where keys lie in memory, and nothing else: a secret keeps others from making all of them meet in one place. */
   constructor(private readonly hashSeed = 0) {
     this.state = new StoreState(hashSeed);
+  }
+
+  /** A store with the contents of another system, at log index 1. Throws {@link CorruptError}. */
+  static imported(source: ImportedState): Store {
+    const store = new Store();
+    importState(store.state, source);
+    store.lastApplied = 1;
+    return store;
   }
 
   get appliedIndex(): Index {
@@ -281,6 +291,18 @@ export class Store implements StateMachine {
   /** Replaces the cluster records. Only for a store that is being restored and has no log yet. */
   replaceRecords(records: Records): void {
     this.state.records = records;
+  }
+
+  /** Skips revisions. Only for a store that is being restored and has no log yet. */
+  bumpRevision(by: number): void {
+    this.state.keys.revision += by;
+  }
+
+  /** Drops the whole history. Only for a store that is being restored and has no log yet. */
+  compactAll(): void {
+    const pace = new Pace();
+    pace.begin(Infinity);
+    Array.from(this.state.keys.compact(this.revision, pace));
   }
 
   image(): ImageSource {

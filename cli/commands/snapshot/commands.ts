@@ -2,7 +2,7 @@
 import { command, flag, option, optionOr, required } from "../../parser/command.ts";
 import { nodeSettingFlags } from "../../config/node_settings.ts";
 import { pathText } from "../../parser/home_path.ts";
-import { choice, text } from "../../parser/values.ts";
+import { choice, integer, text } from "../../parser/values.ts";
 
 const save = command({
   path: ["snapshot", "save"],
@@ -50,7 +50,9 @@ const info = command({
   summary: "Verify a backup and list its spaces, users and settings",
   description:
     "Reads all of it, and checks every checksum and the digest. Exits with 9 when a byte is damaged or missing, and says where.",
-  args: { file: required(text, "a file that snapshot save wrote, also compressed with gzip or zstd") },
+  args: {
+    file: required(text, "a backup of proa or a snapshot of etcd 3.4 to 3.6, also compressed with gzip or zstd"),
+  },
   options: {},
   examples: [
     { command: "proa snapshot info backup.snapshot", does: "verify a file" },
@@ -69,7 +71,9 @@ const restore = command({
     "and the users and settings. Spaces that the backup lacks are named. The new cluster's id is derived from the file, the name, the members and --token, " +
     "so use a different --token to restore the same file for the same members again. " +
     "The data directory must be empty or missing. FILE may also be a directory that save --all wrote.",
-  args: { file: required(text, "a file that snapshot save wrote, also compressed with gzip or zstd") },
+  args: {
+    file: required(text, "a backup of proa or a snapshot of etcd 3.4 to 3.6, also compressed with gzip or zstd"),
+  },
   options: {
     id,
     servers,
@@ -79,6 +83,16 @@ const restore = command({
     cluster,
     token: optionOr("text", text, "", "tells two clusters apart that are made of the same file, the same on all nodes"),
     withoutAuth: flag("disable authentication, for a lost root password; users and roles are kept"),
+    bumpRevision: optionOr(
+      "count",
+      integer(0, 2 ** 50),
+      "0",
+      "raise the revision of every space by this much, so that it never goes back for clients",
+    ),
+    markCompacted: flag("compact all history, so that watchers from before the restore must list the keys again"),
+    skipHashCheck: flag(
+      "accept an etcd database without a valid checksum, such as member/snap/db; backups of proa are always verified",
+    ),
     config: option("file", text, "a file with the settings of the node, see proa help config", {
       defaultText: "$PROA_CONFIG",
     }),
@@ -92,6 +106,10 @@ const restore = command({
     {
       command: "proa snapshot restore backup.snapshot --id 1 --servers '1,127.0.0.1:4001' --data ./n1",
       does: "a cluster of one node, to look into a backup",
+    },
+    {
+      command: "proa snapshot restore etcd.db --config node.toml --bump-revision 1000000000 --mark-compacted",
+      does: "from a backup of etcd, and invalidate the caches of clients such as Kubernetes",
     },
     {
       command: "proa snapshot restore backup.snapshot --config node.toml",

@@ -1,17 +1,30 @@
 /** Opens a backup for `snapshot info` and `snapshot restore`, and verifies it before anything in it is used. */
 import { statSync } from "node:fs";
+import { isBoltFile } from "./bolt_file.ts";
 import { withPlainFile } from "./unpacked_file.ts";
 import { Store } from "../../../src/kv/mod.ts";
 import { CorruptError, ProaError } from "../../../src/lib/errors.ts";
-import { BackupFile, type MissingSpace, openFileBytes, type SavedSnapshot } from "../../../src/storage/mod.ts";
+import {
+  BackupFile,
+  type FileBytes,
+  type MissingSpace,
+  openFileBytes,
+  type SavedSnapshot,
+} from "../../../src/storage/mod.ts";
 
 const corruptHint =
   "it is damaged or cut off, and nothing in it can be trusted: take another copy, or save a new one with proa snapshot save";
 const otherFileHint =
   "name a file that proa snapshot save wrote, as a whole; proa kv import reads exports and what other stores write";
 
-/** Runs `work` on a verified file, which may be compressed. Throws USAGE or DATA_CORRUPT. */
-export function withBackup<T>(file: string, work: (backup: BackupFile, digest: string) => T): Promise<T> {
+/** What to do with a backup of proa, which is verified, and with a snapshot of etcd, which is not yet. */
+interface BackupReaders<T> {
+  proa(backup: BackupFile, digest: string): T;
+  etcd(file: FileBytes): T;
+}
+
+/** Runs `work` on a file, which may be compressed. Throws USAGE or DATA_CORRUPT. */
+export function withBackup<T>(file: string, work: BackupReaders<T>): Promise<T> {
   const status = statSync(file, { throwIfNoEntry: false });
   if (status?.isFile() !== true) {
     const reason = status === undefined ? "there is no such file" : "it is no file"; // the reader needs to seek
@@ -22,8 +35,9 @@ export function withBackup<T>(file: string, work: (backup: BackupFile, digest: s
   return withPlainFile(file, (plain) => {
     const bytes = openFileBytes(plain);
     try {
+      if (isBoltFile(bytes)) return work.etcd(bytes);
       const backup = new BackupFile(bytes);
-      return work(backup, backup.verify());
+      return work.proa(backup, backup.verify());
     } catch (error) {
       if (!(error instanceof CorruptError)) throw error;
       throw new ProaError("DATA_CORRUPT", `Cannot use ${file}: ${error.message}`, {

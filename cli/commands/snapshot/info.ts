@@ -1,33 +1,52 @@
 /** `proa snapshot info`: verifies a backup and lists its contents. */
 import type { Context } from "../../context.ts";
 import { missingSpaces, storeOf, withBackup } from "./contents.ts";
+import { readEtcdSnapshot } from "./etcd_snapshot.ts";
 import { sizeText, snapshotFacts } from "./facts.ts";
 import type { Store } from "../../../src/kv/mod.ts";
 import { CorruptError } from "../../../src/lib/errors.ts";
-import type { SavedSnapshot } from "../../../src/storage/mod.ts";
+import type { BackupFile, FileBytes, SavedSnapshot } from "../../../src/storage/mod.ts";
 import { defaultSettings, defaultSpace, settingNames } from "../../../src/wire/mod.ts";
 
+interface Description {
+  readonly info: object;
+  readonly rows: readonly (readonly [name: string, value: string])[];
+}
+
 export async function showSnapshot({ file }: { readonly file: string }, { output }: Context): Promise<void> {
-  const info = await withBackup(file, ({ main, others, missing }, digest) => {
-    const store = readableStore(main);
-    return {
-      ...snapshotFacts(main),
-      spaces: [[main.facts.space ?? defaultSpace, main] as const, ...others].map(([space, saved]) => ({
-        space,
-        ...snapshotFacts(saved),
-      })),
-      missing: store === null ? missing : missingSpaces(store, others, missing),
-      users: store === null ? null : [...store.rules.users.keys()],
-      roles: store === null ? null : [...store.rules.roles.keys()],
-      settings: store?.settings ?? null,
-      digest,
-    };
-  });
+  const { info, rows } = await withBackup(file, { proa: describeBackup, etcd: describeEtcdSnapshot });
+  output.result({ file, ok: true, ...info }, () =>
+    rows.map(([name, value]) => (value === "" ? "" : `${name.padEnd(9)} ${value}\n`)).join(""),
+  );
+}
+
+function describeEtcdSnapshot(file: FileBytes): Description {
+  const { store, digest } = readEtcdSnapshot(file);
+  const { revision, keyCount: keys, rules } = store;
+  const [users, roles] = [[...rules.users.keys()], [...rules.roles.keys()]];
+  const info = { format: "etcd", revision, keys, leases: [...store.leases()].length, users, roles, digest };
+  return { info, rows: Object.entries(info).map(([name, value]) => [name, [value].flat().join(", ")]) };
+}
+
+function describeBackup({ main, others, missing: recorded }: BackupFile, digest: string): Description {
+  const store = readableStore(main);
+  const info = {
+    ...snapshotFacts(main),
+    spaces: [[main.facts.space ?? defaultSpace, main] as const, ...others].map(([space, saved]) => ({
+      space,
+      ...snapshotFacts(saved),
+    })),
+    missing: store === null ? recorded : missingSpaces(store, others, recorded),
+    users: store === null ? null : [...store.rules.users.keys()],
+    roles: store === null ? null : [...store.rules.roles.keys()],
+    settings: store?.settings ?? null,
+    digest,
+  };
   const { spaces, missing, users, roles } = info;
   const settings = info.settings ?? defaultSettings;
   const changed = settingNames.filter((name) => settings[name] !== defaultSettings[name]);
   const hasSpaces = missing.length > 0 || spaces.some(({ space }) => space !== defaultSpace);
-  const rows: readonly (readonly [name: string, value: string])[] = [
+  const rows: Description["rows"] = [
     ["cluster", `${info.cluster} (${info.cluster_id})`],
     ["saved", `${info.saved_at} by node ${String(info.node_id)}, proa ${info.version}`],
     ["revision", String(info.revision)],
@@ -41,9 +60,7 @@ export async function showSnapshot({ file }: { readonly file: string }, { output
     ["settings", changed.map((name) => `${name}=${String(settings[name])}`).join(" ")],
     ["digest", `${info.digest}, as it must be`],
   ];
-  output.result({ file, ok: true, ...info }, () =>
-    rows.map(([name, value]) => (value === "" ? "" : `${name.padEnd(9)} ${value}\n`)).join(""),
-  );
+  return { info, rows };
 }
 
 /** Null if the checksums match but the store cannot be decoded, as with the format of a newer build. */

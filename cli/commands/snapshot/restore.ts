@@ -9,6 +9,7 @@ import { resolveNode } from "../../config/resolve.ts";
 import type { Context } from "../../context.ts";
 import { err } from "../../output/output.ts";
 import { copyImage, missingSpaces, storeOf, withBackup } from "./contents.ts";
+import { readEtcdSnapshot } from "./etcd_snapshot.ts";
 import { spaceFileName } from "./facts.ts";
 import type { Store } from "../../../src/kv/mod.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
@@ -27,6 +28,9 @@ export interface RestoreRequest extends Partial<NodeSettingValues> {
   readonly token: string;
   /** Whether the new cluster starts with authentication disabled. */
   readonly withoutAuth: boolean;
+  readonly bumpRevision: number;
+  readonly markCompacted: boolean;
+  readonly skipHashCheck: boolean;
   readonly config: string | undefined;
 }
 
@@ -45,7 +49,7 @@ interface Loaded {
 }
 
 export async function restoreSnapshot(
-  { file, token, withoutAuth, ...typed }: RestoreRequest,
+  { file, token, withoutAuth, bumpRevision, markCompacted, skipHashCheck, ...typed }: RestoreRequest,
   { runtime, output, env }: Context,
 ): Promise<void> {
   const values = resolveNode({ typed, env, file: configFileOf(typed, env) });
@@ -53,7 +57,9 @@ export async function restoreSnapshot(
   const membership = membershipOf(values);
   const directory = resolve(values.data);
   const isDirectory = statSync(file, { throwIfNoEntry: false })?.isDirectory() === true;
-  const { digest, main, others, ...loaded } = await (isDirectory ? loadDirectory(file) : loadFile(file));
+  const { digest, main, others, ...loaded } = await (isDirectory
+    ? loadDirectory(file)
+    : loadFile(file, { skipHashCheck }));
   const missing = missingSpaces(main.store, others, loaded.missing);
   if (output.mode === "table")
     for (const { space, reason } of missing)
@@ -64,8 +70,17 @@ export async function restoreSnapshot(
   });
   main.store.replaceSpaces(main.store.spaces.refounded(membership.voters, ({ name }) => others.has(name)));
   if (withoutAuth) main.store.liftRules();
+  for (const { store } of [main, ...others.values()]) {
+    store.bumpRevision(bumpRevision);
+    if (markCompacted) store.compactAll();
+  }
+  const changes = [
+    ...(withoutAuth ? ["without auth"] : []),
+    ...(bumpRevision > 0 ? [`bump ${bumpRevision}`] : []),
+    ...(markCompacted ? ["compacted"] : []),
+  ];
 
-  const clusterId = clusterIdOf({ digest, cluster, membership, token, withoutAuth });
+  const clusterId = clusterIdOf({ digest, cluster, membership, token, changes });
   const restored = (group: GroupId, { store, index, term }: SavedStore): RestoredGroup => ({
     group,
     index,
@@ -99,14 +114,20 @@ export async function restoreSnapshot(
   );
 }
 
-function loadFile(file: string): Promise<Loaded> {
+function loadFile(file: string, { skipHashCheck = false } = {}): Promise<Loaded> {
   const load = (saved: SavedSnapshot): SavedStore => ({ ...saved.meta, store: storeOf(saved) });
-  return withBackup(file, ({ main, others, missing }, digest) => ({
-    digest,
-    main: load(main),
-    others: new Map([...others].map(([space, saved]) => [space, load(saved)])),
-    missing,
-  }));
+  return withBackup<Loaded>(file, {
+    proa: ({ main, others, missing }, digest) => ({
+      digest,
+      main: load(main),
+      others: new Map([...others].map(([space, saved]) => [space, load(saved)])),
+      missing,
+    }),
+    etcd: (bytes) => {
+      const { store, digest } = readEtcdSnapshot(bytes, { skipHashCheck });
+      return { digest, main: { store, index: store.appliedIndex, term: 1 }, others: new Map(), missing: [] };
+    },
+  });
 }
 
 /** Loads one file per space. `default.snapshot` may itself be a backup of several spaces, which the other files complete. */
@@ -153,11 +174,12 @@ function clusterIdOf(of: {
   readonly cluster: string;
   readonly membership: Membership;
   readonly token: string;
-  readonly withoutAuth: boolean;
+  /** The options that alter the restored state. Nodes that differ in them must not form one cluster. */
+  readonly changes: readonly string[];
 }): string {
   const { voters, learners, servers } = of.membership;
   const places = servers.map(({ id, replicate }) => [id, replicate]);
   const parts = ["restored", of.digest, of.cluster, of.token, voters, learners, places];
-  const text = JSON.stringify(of.withoutAuth ? [...parts, "without auth"] : parts);
+  const text = JSON.stringify([...parts, ...of.changes]);
   return createHash("sha256").update(text).digest("hex").slice(0, 32);
 }

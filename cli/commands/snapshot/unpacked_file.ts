@@ -17,7 +17,7 @@ const headBytes = 20;
  */
 export async function withPlainFile<T>(path: string, work: (path: string) => T): Promise<T> {
   const form = otherFormOf(headOf(path));
-  if (form === null) return work(path);
+  if (form === null || form.includes("snapshot of etcd")) return work(path);
   const unpack = /gzip/.test(form) ? createGunzip() : /zstd/.test(form) ? createZstdDecompress() : null;
   if (unpack === null) throw new ProaError("USAGE", `Cannot use ${path}: ${form}`);
   const directory = mkdtempSync(join(tmpdir(), "proa-snapshot-"));

@@ -203,13 +203,13 @@ function roles(): readonly Rpc[] {
       RoleGrantRequest,
       OnlyHeader,
       async ({ name, perm }, { context }) => {
-        const access = accesses[perm?.permType ?? accesses.length];
-        if (perm === null || access === undefined) throw etcdError("permissionNotGiven");
+        const right = perm === null ? null : rightOf(perm, context.service.space);
+        if (right === null) throw etcdError("permissionNotGiven");
         if (name === rootName) return { header: headerOf(context) }; // it may do everything
         return change(context, missing, {
           kind: "allow",
           name,
-          right: { space: context.service.space, access, ...rangeOf(perm) },
+          right,
         });
       },
     ),
@@ -241,6 +241,12 @@ async function named<T>(names: Names, work: () => Promise<T>): Promise<T> {
     const name = error instanceof ProaError ? names[error.code] : undefined;
     throw name === undefined ? error : etcdError(name);
   }
+}
+
+/** Converts a permission of etcd. Returns null if its type is unknown. */
+export function rightOf(permission: Permission, space: string): Right | null {
+  const access = accesses[permission.permType];
+  return access === undefined ? null : { space, access, ...rangeOf(permission) };
 }
 
 /** The keys of a permission: `\0` as its end stands for all that follow, and as its start for the first. Without an end it is of one key. */

@@ -1,5 +1,7 @@
 /** The API of etcd on a port of its own. Only nodes that are asked for it load this. */
 export { type EtcdServer, type EtcdServerOptions, startEtcdServer } from "./server.ts";
 export { AuthenticateRequest, AuthenticateResponse } from "./proto/auth_messages.ts";
+export { rightOf } from "./auth_service.ts";
+export { StoredLease, StoredRole, StoredUser } from "./proto/stored_messages.ts";
 export { decodeMessage, writeMessage } from "./proto/binary.ts";
-export { type KeyValue, RangeRequest, RangeResponse, WatchRequest, WatchResponse } from "./proto/kv_messages.ts";
+export { KeyValue, RangeRequest, RangeResponse, WatchRequest, WatchResponse } from "./proto/kv_messages.ts";
