@@ -6,16 +6,25 @@ import { endpointsOf } from "../../client/endpoints.ts";
 import { table } from "../../output/table.ts";
 import { isRecord, parseJson } from "../../../src/lib/json.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
-import type { NodeFile } from "../../../src/local/node_file.ts";
-import { findNode, killNode, stopNode } from "../../../src/local/node_process.ts";
+import { lockHolder } from "../../../src/local/lock_holder.ts";
+import { type NodeFile, readNodeFile } from "../../../src/local/node_file.ts";
+import { killNode, stopNode } from "../../../src/local/node_process.ts";
 import { quoteWord } from "../../../src/lib/shell_quote.ts";
+import { directoryInUse } from "../../../src/storage/mod.ts";
 
 /** Ends the node that serves a data directory. */
 export async function stopNodeOf(
   { data, force }: { readonly data: string; readonly force: boolean },
   { runtime, output, deadline }: Context,
 ): Promise<void> {
-  const node = nodeOf(data, runtime);
+  const recorded = nodeOf(data, runtime);
+  const pid = lockHolder(resolve(data), recorded.pid);
+  if (pid === null) {
+    throw new ProaError("LOCAL_RESOURCE", `Cannot stop node ${recorded.id}: its process is not visible to this user`, {
+      hint: "the node runs as another user, in another container or on another host: stop it there",
+    });
+  }
+  const node = { id: recorded.id, pid };
   const gone = force ? await killNode(node, deadline) : await stopNode(node, deadline);
   if (!gone) {
     throw new ProaError(
@@ -66,9 +75,9 @@ function placeOf({ service, serviceHere = service }: NodeFile): string {
 
 function nodeOf(data: string, runtime: Context["runtime"]): NodeFile {
   const directory = resolve(data);
-  const node = findNode(runtime, directory);
-  if (node !== null) return node;
+  const node = readNodeFile(directory);
+  if (node !== null && directoryInUse({ runtime, directory })) return node;
   throw new ProaError("NOT_FOUND", `Cannot find a node in ${directory}: none runs there`, {
-    hint: `start one with: proa node start --data ${quoteWord(data)} --id … --servers …`,
+    hint: `start one with: proa node start --data ${quoteWord(data)}`,
   });
 }

@@ -3,8 +3,8 @@
  * each node and client. So each finds its key and its authority beside its certificate.
  */
 import type { X509Certificate } from "node:crypto";
-import { existsSync, mkdirSync, renameSync, rmSync, writeFileSync } from "node:fs";
-import { join } from "node:path";
+import { existsSync, lchownSync, mkdirSync, renameSync, rmSync, statSync, writeFileSync } from "node:fs";
+import { dirname, join } from "node:path";
 import { ProaError } from "../../lib/errors.ts";
 import { errorCode } from "../../lib/system_errors.ts";
 import { factsOf, parseCertificate, parseKey } from "./inspect.ts";
@@ -143,5 +143,8 @@ function replace(path: string, text: string, mode: number): void {
   const temporary = `${path}.${process.pid}.tmp`;
   rmSync(temporary, { force: true });
   writeFileSync(temporary, text, { mode, flag: "wx" });
+  // When root renews a certificate, the service user that owned the file, or owns the directory, must still read it.
+  const { uid, gid } = statSync(existsSync(path) ? path : dirname(path));
+  if (process.getuid?.() === 0 && uid !== 0) lchownSync(temporary, uid, gid);
   renameSync(temporary, path);
 }

@@ -31,6 +31,17 @@ export function checkMaterial(material: ClientMaterial, paths: TlsPaths, usages:
   if (authorities.length > 0) refuse(issuerProblem(own, { between, authorities }, paths));
 }
 
+/** Detects a CA file without a root. OpenSSL and BoringSSL accept only chains that end in a self-signed certificate. */
+export function missingRoot(ca: string, path: string): ProaError | null {
+  const authorities = splitPem(ca).map((pem) => parseCertificate(pem, path));
+  const last = authorities.at(-1);
+  if (last === undefined || authorities.some(({ subject, issuer }) => subject === issuer)) return null;
+  const { name, issuer } = factsOf(last);
+  return tlsError(`${path} contains the intermediate CA ${name}, but no root certificate`, {
+    hint: `append the certificate of its issuer ${issuer}, and the rest of the chain up to the root`,
+  });
+}
+
 function refuse(problem: ProaError | null): void {
   if (problem !== null) throw problem;
 }

@@ -2,7 +2,7 @@
 import type { X509Certificate } from "node:crypto";
 import { checkServerIdentity, connect, type TLSSocket } from "node:tls";
 import { ProaError } from "../../lib/errors.ts";
-import { checkMaterial, hasSigned } from "./checks.ts";
+import { checkMaterial, hasSigned, missingRoot } from "./checks.ts";
 import type { ClientMaterial, TlsPaths } from "./credentials.ts";
 import { readMaterial } from "./files.ts";
 import { factsOf, parseCertificate } from "./inspect.ts";
@@ -127,6 +127,8 @@ function problemOf(
       "name the authority of this cluster with --ca",
     );
   }
+  const withoutRoot = isTrusted ? null : missingRoot(ca ?? "", path ?? "--ca");
+  if (withoutRoot !== null) return withoutRoot;
   if (identityError !== undefined) {
     const names = alternativeNames.map((alternative) => alternative.replace(/^(?:DNS|IP):/, "")).join(", ");
     return refuse(

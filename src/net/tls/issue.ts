@@ -8,6 +8,7 @@ import {
   type Extension,
   KeyUsageFlags,
   KeyUsagesExtension,
+  PublicKey,
   SubjectAlternativeNameExtension,
   SubjectKeyIdentifierExtension,
   X509Certificate,
@@ -16,6 +17,7 @@ import {
 import { createPrivateKey, type KeyObject, randomBytes } from "node:crypto";
 import { isIP } from "node:net";
 import { ProaError } from "../../lib/errors.ts";
+import { newPrivateKey, publicKeyOf } from "./keys.ts";
 
 /** A certificate with its private key, both in PEM. */
 export interface KeyPair {
@@ -57,26 +59,40 @@ export interface Subject {
   readonly hosts?: readonly string[];
 }
 
-/** A certificate that `authority` signs: a node's serves and asks, a client's only asks. */
-export async function issueCertificate(
+/** A node certificate is valid for servers and clients; a client certificate is valid for clients only. */
+export interface CertificateRequest {
+  readonly kind: "node" | "client";
+  readonly subject: Subject;
+  readonly validity: Validity;
+}
+
+/** Generates a key pair and a certificate for it, signed by `authority`. */
+export async function issueCertificate(authority: KeyPair, request: CertificateRequest): Promise<KeyPair> {
+  const key = newPrivateKey();
+  return { key, cert: await signPublicKey(authority, publicKeyOf(key), request) };
+}
+
+/** Issues a certificate for an existing public key. The key and the result are in PEM. */
+export async function signPublicKey(
   authority: KeyPair,
-  {
-    kind,
-    subject,
-    validity,
-  }: { readonly kind: "node" | "client"; readonly subject: Subject; readonly validity: Validity },
-): Promise<KeyPair> {
+  publicKeyPem: string,
+  { kind, subject, validity }: CertificateRequest,
+): Promise<string> {
   const issuer = new X509Certificate(authority.cert);
   const signer = await signerOf(createPrivateKey(authority.key));
-  const keys = await newKeys();
+  const publicKey = new PublicKey(publicKeyPem);
+  // Verifiers match this against the CA's own key identifier, which other tools compute differently (RFC 5280 §4.2.1.2).
+  const issuerKeyId = issuer.getExtension(SubjectKeyIdentifierExtension)?.keyId;
   const { commonName, organizations = [], hosts = [] } = subject;
   const { clientAuth, serverAuth } = ExtendedKeyUsage;
   const extensions: Extension[] = [
     new BasicConstraintsExtension(false, undefined, true),
     new KeyUsagesExtension(KeyUsageFlags.digitalSignature, true),
     new ExtendedKeyUsageExtension(kind === "node" ? [serverAuth, clientAuth] : [clientAuth]),
-    await SubjectKeyIdentifierExtension.create(keys.publicKey),
-    await AuthorityKeyIdentifierExtension.create(issuer.publicKey),
+    await SubjectKeyIdentifierExtension.create(publicKey),
+    issuerKeyId === undefined
+      ? await AuthorityKeyIdentifierExtension.create(issuer.publicKey)
+      : new AuthorityKeyIdentifierExtension(issuerKeyId),
   ];
   if (hosts.length > 0) {
     const names = hosts.map((host) => ({ type: isIP(host) === 0 ? ("dns" as const) : ("ip" as const), value: host }));
@@ -89,11 +105,11 @@ export async function issueCertificate(
     notBefore: validity.from,
     notAfter: validity.until,
     signingAlgorithm: signer.algorithm,
-    publicKey: keys.publicKey,
+    publicKey,
     signingKey: signer.key,
     extensions,
   });
-  return pemOf(certificate, keys.privateKey);
+  return `${certificate.toString("pem").trim()}\n`;
 }
 
 /** The key of an authority, which may have been made elsewhere: with RSA, on a curve or as Ed25519. */

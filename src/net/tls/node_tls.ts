@@ -1,7 +1,8 @@
 /** The TLS of a node: what it shows and trusts, whom it serves, and how it speaks to the other nodes while a cluster changes to TLS. */
 import type { Listen } from "../http/stream.ts";
 import type { Logger } from "../../lib/logger.ts";
-import type { ClientMaterial, TlsCredentials, TlsMaterial, TlsPaths } from "./credentials.ts";
+import { missingRoot } from "./checks.ts";
+import type { ClientMaterial, TlsMaterial, TlsPaths } from "./credentials.ts";
 import { completePaths } from "./files.ts";
 import { factsOf, parseCertificate } from "./inspect.ts";
 import { listenWithTls } from "./listener.ts";
@@ -26,15 +27,23 @@ export interface UsedCertificate {
 
 export class NodeTls {
   readonly settings: NodeTlsSettings;
-  readonly credentials: TlsCredentials;
+  readonly credentials: WatchedFiles<TlsMaterial>;
   private readonly logger: Logger;
 
-  /** Throws TLS_FAILED for certificates that cannot be used. */
-  constructor(settings: NodeTlsSettings, logger: Logger) {
+  /** Throws TLS_FAILED for certificates that cannot be used. A node without peers needs only a server certificate. */
+  constructor(settings: NodeTlsSettings, logger: Logger, hasPeers: () => boolean = () => true) {
     const paths = completePaths(settings);
     this.settings = { ...settings, ...paths };
     this.logger = logger;
-    this.credentials = new WatchedFiles({ paths, usages: ["server", "client"], need: wholeMaterial, logger });
+    this.credentials = new WatchedFiles({
+      paths,
+      usages: () => (hasPeers() ? ["server", "client"] : ["server"]),
+      need: (material) => wholeMaterial(material, hasPeers() || settings.clientCertificates === "required"),
+      logger,
+    });
+    const problem = paths.ca === null ? null : missingRoot(this.credentials.current().ca, paths.ca);
+    if (problem !== null)
+      logger.log("warn", "incomplete CA file", { reason: problem.message, hint: problem.hint ?? "" });
   }
 
   /**
@@ -63,12 +72,14 @@ export class NodeTls {
   }
 }
 
-function wholeMaterial({ ca, cert, key }: ClientMaterial): TlsMaterial {
+function wholeMaterial({ ca, cert, key }: ClientMaterial, needsCa: boolean): TlsMaterial {
   if (cert === undefined || key === undefined)
     throw tlsError("Cannot speak TLS without a certificate", {
       hint: "name it with --cert, as proa cert node has made it",
     });
   if (ca !== undefined) return { ca, cert, key };
+  // An empty list would select the system trust store. The node's own certificate has signed nothing.
+  if (!needsCa) return { ca: splitPem(cert)[0] ?? cert, cert, key };
   throw tlsError("Cannot speak TLS without the authority that has signed the certificates of the cluster", {
     hint: "name it with --ca, or put it beside the certificate as ca.crt",
   });

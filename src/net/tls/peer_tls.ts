@@ -4,8 +4,9 @@
  */
 import type { Socket } from "node:net";
 import { checkServerIdentity, connect, TLSSocket } from "node:tls";
-import type { ClientConnection } from "../http/client_connection.ts";
+import type { ClientCertificate, ClientConnection } from "../http/client_connection.ts";
 import type { Logger } from "../../lib/logger.ts";
+import { clientOf } from "./client_certificate.ts";
 import type { TlsCredentials, TlsPaths } from "./credentials.ts";
 import { explainFailure } from "./explain.ts";
 import { TlsServerSide } from "./server_side.ts";
@@ -15,6 +16,8 @@ export interface PeerTlsOptions {
   readonly paths: TlsPaths;
   /** Whether peers may speak without TLS: for the time of a change. */
   readonly acceptsPlain: boolean;
+  /** Why a valid certificate does not identify member `id`. Only for clusters whose certificates contain node ids. */
+  readonly memberProblem?: ((certificate: ClientCertificate, id: number) => string | null) | undefined;
   readonly logger: Logger;
 }
 
@@ -45,6 +48,14 @@ export class PeerTls {
   /** Whether the certificate at the other end of `socket` names `host`; true where it speaks without TLS. */
   names(socket: Socket, host: string): boolean {
     return !(socket instanceof TLSSocket) || checkServerIdentity(host, socket.getPeerCertificate()) === undefined;
+  }
+
+  /** Why the other end of `socket` is not accepted as member `id`; null if it is. */
+  memberProblem(socket: Socket, id: number): string | null {
+    const { memberProblem } = this.options;
+    if (memberProblem === undefined) return null;
+    const certificate = socket instanceof TLSSocket ? clientOf(socket).certificate : null;
+    return certificate === null ? "the peer has no valid certificate" : memberProblem(certificate, id);
   }
 
   /** Why the peer at `place` was refused, as far as its certificate or ours tells; else null. */

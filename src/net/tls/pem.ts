@@ -152,7 +152,10 @@ function bytesOf(path: string): Uint8Array {
   } catch (error) {
     const code = errorCode(error);
     if (code === null) throw error;
-    const hint = "proa cert makes certificates and keys";
+    const hint =
+      code === "EACCES"
+        ? `give the file to this user: chown ${process.getuid?.() ?? "USER"} ${quoteWord(path)}`
+        : "proa cert makes certificates and keys";
     throw tlsError(`Cannot read ${path}: ${unreadable[code] ?? code}`, { hint, cause: error });
   }
   throw tlsError(`Cannot use ${path}: it has more than ${fileBytesMax} bytes`, { hint: hintFor("", path) });

@@ -14,7 +14,7 @@ export interface WatchOptions<M extends ClientMaterial> {
   /** Complete: see `completePaths`. */
   readonly paths: TlsPaths;
   /** What the certificate has to be good for. */
-  readonly usages: readonly Usage[];
+  readonly usages: () => readonly Usage[];
   /** Narrows what was read to what is needed; throws TLS_FAILED where something is missing. */
   readonly need: (material: ClientMaterial) => M;
   readonly logger: Logger;
@@ -51,10 +51,23 @@ export class WatchedFiles<M extends ClientMaterial> implements TlsCredentials<M>
     return this.material;
   }
 
+  /** Reads the files now, even if they appear unchanged. */
+  reload(): void {
+    this.seen = "";
+    this.lookedMs = -Infinity;
+    this.current();
+  }
+
+  /** Throws TLS_FAILED if the files do not meet the current requirements. */
+  verify(): void {
+    this.read();
+  }
+
   private read(): M {
     const { paths, usages, need } = this.options;
-    const material = need(readMaterial(paths));
-    checkMaterial(material, paths, usages);
+    const found = readMaterial(paths);
+    const material = need(found);
+    checkMaterial(found, paths, usages());
     return material;
   }
 

@@ -252,13 +252,13 @@ export class Acceptor {
   private identify(inbound: Inbound, sender: NodeId): boolean {
     const { peers, tls } = this.options;
     const known = peers.get(sender);
-    if (known !== undefined && tls?.names(inbound.socket, known.peer.host) === false) {
+    const problem =
+      known !== undefined && tls?.names(inbound.socket, known.peer.host) === false
+        ? `it says that it is node ${sender}, and its certificate does not name ${known.peer.host}`
+        : (tls?.memberProblem(inbound.socket, sender) ?? null);
+    if (problem !== null) {
       this.options.counters.framesForeign++;
-      this.cutOffStranger(
-        inbound,
-        "peer refused",
-        `it says that it is node ${sender}, and its certificate does not name ${known.peer.host}`,
-      );
+      this.cutOffStranger(inbound, "peer refused", problem);
       return false;
     }
     for (const other of this.inbounds) {

@@ -50,6 +50,8 @@ const patienceMax = 4;
 const keepAliveMs = 10_000;
 
 export class Dialer {
+  /** Why the last connection or attempt ended. */
+  lastFailure = "timeout";
   /** The connection or the attempt at one; null while we wait to dial again. */
   private socket: Socket | null = null;
   /** Null unless `socket` is connected. */
@@ -95,7 +97,9 @@ export class Dialer {
     this.timer = setTimeout(() => this.lose(socket, "timeout"), limits.connectTimeoutMs);
     socket.on(tls === null ? "connect" : "secureConnect", () => this.onConnect(socket));
     this.isSecure = tls !== null;
-    socket.on("error", (error) => this.lose(socket, errorCode(error)));
+    socket.on("error", (error) =>
+      this.lose(socket, error.message.includes("getaddrinfo") ? "ENOTFOUND" : errorCode(error)),
+    );
     socket.on("end", () => this.lose(socket, "hung up"));
     socket.on("close", () => this.lose(socket, "closed"));
     socket.on("data", () => this.onSign(socket));
@@ -151,7 +155,9 @@ export class Dialer {
     if (this.socket !== socket) return;
     if (isOwnEcho(socket)) return this.lose(socket, "connected to itself");
     socket.setNoDelay(true);
-    const { proof, peer } = this.options;
+    const { proof, peer, tls } = this.options;
+    const problem = tls?.memberProblem(socket, peer.id) ?? null;
+    if (problem !== null) return this.lose(socket, problem);
     if (proof === null) return this.open(socket);
     const handshake = new DialerHandshake(proof, peer.id);
     socket.on("data", (chunk) => {
@@ -201,6 +207,7 @@ export class Dialer {
   /** Ends `socket`, however that came, and dials again later. Does nothing for a socket that was lost before. */
   private lose(socket: Socket, reason: string): void {
     if (this.socket !== socket) return;
+    this.lastFailure = reason;
     const lastedMs = this.link === null ? 0 : performance.now() - this.link.sinceMs;
     if (this.link === null) this.log("debug", "peer not reached", { reason });
     if (this.link === null && this.isSecure && !isUnreached(reason)) this.onTlsFailure(reason);

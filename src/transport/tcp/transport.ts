@@ -115,6 +115,11 @@ export class TcpTransport implements Transport {
     return this.dialers.get(peer)?.dialer.connected ?? false;
   }
 
+  /** Why the last attempt to connect to `peer` failed. */
+  failureOf(peer: NodeId): string {
+    return this.dialers.get(peer)?.dialer.lastFailure ?? "timeout";
+  }
+
   queuedBytes(peer: NodeId): number {
     return this.dialers.get(peer)?.dialer.queuedBytes ?? 0;
   }

@@ -134,6 +134,11 @@ export class UdpTransport implements Transport {
     return this.endpoint.connected(peer);
   }
 
+  /** Why `peer` is not connected. UDP does not report closed ports. */
+  failureOf(peer: NodeId): string {
+    return this.peers.get(peer)?.address === null ? "ENOTFOUND" : "timeout";
+  }
+
   queuedBytes(peer: NodeId): number {
     return this.endpoint.queuedBytes(peer);
   }

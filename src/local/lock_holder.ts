@@ -1,0 +1,44 @@
+/** Finds the process that holds the lock of a data directory, so that a signal never goes to an unrelated process. */
+import { spawnSync } from "node:child_process";
+import { readdirSync, readFileSync, statSync } from "node:fs";
+import { join } from "node:path";
+import { errorCode } from "../lib/system_errors.ts";
+import { processRuns } from "./processes.ts";
+
+/**
+ * Translates the pid that a node recorded into its pid as seen from this process. The two differ for a node in a
+ * container. Returns null if no visible process with that pid has the lock file open.
+ */
+export function lockHolder(directory: string, recordedPid: number): number | null {
+  const lock = join(directory, "lock");
+  if (process.platform === "win32") return processRuns(recordedPid) ? recordedPid : null; // cannot list open files
+  if (process.platform !== "linux")
+    return spawnSync("lsof", ["-t", "-a", "-p", String(recordedPid), lock]).status === 0 ? recordedPid : null;
+  const pids = [recordedPid, ...readdirSync("/proc").map(Number).filter(Number.isInteger)];
+  return pids.find((pid) => ifVisible(() => innermostPid(pid) === recordedPid && hasOpen(pid, lock))) ?? null;
+}
+
+/** The pid of a process in its own PID namespace. */
+function innermostPid(pid: number): number {
+  return Number(/^NSpid:.*\t(\d+)$/m.exec(readFileSync(`/proc/${pid}/status`, "latin1"))?.[1] ?? pid);
+}
+
+function hasOpen(pid: number, path: string): boolean {
+  const { dev, ino } = statSync(path);
+  return readdirSync(`/proc/${pid}/fd`).some((descriptor) =>
+    ifVisible(() => {
+      const file = statSync(`/proc/${pid}/fd/${descriptor}`);
+      return file.dev === dev && file.ino === ino;
+    }),
+  );
+}
+
+/** Processes and descriptors can disappear during the scan, or belong to another user. */
+function ifVisible(check: () => boolean): boolean {
+  try {
+    return check();
+  } catch (error) {
+    if (errorCode(error) === null) throw error;
+    return false;
+  }
+}
