@@ -23,6 +23,7 @@ import { roleCommands } from "./role/commands.ts";
 import { simCommands } from "./sim/commands.ts";
 import { snapshotCommands } from "./snapshot/commands.ts";
 import { spaceCommands } from "./space/commands.ts";
+import { tokenCommands } from "./token/commands.ts";
 import { uiCommands } from "./ui/commands.ts";
 import { userCommands } from "./user/commands.ts";
 import { version } from "./version.ts";
@@ -40,6 +41,7 @@ export const commands: readonly Command[] = [
   ...doctorCommands,
   ...waitCommands,
   ...nodeCommands,
+  ...tokenCommands,
   ...authCommands,
   ...userCommands,
   ...roleCommands,

@@ -1,6 +1,7 @@
 /** The table of all node settings. Flags, variables and configuration file keys are derived from it. */
 import { membershipSettings } from "./settings/membership.ts";
 import { networkSettings } from "./settings/network.ts";
+import { provisioningSettings } from "./settings/provisioning.ts";
 import { servingSettings } from "./settings/serving.ts";
 import type { NodeSetting } from "./settings/setting.ts";
 import { tuningSettings } from "./settings/tuning.ts";
@@ -9,6 +10,7 @@ export type { NodeSetting, Shape, TomlValue } from "./settings/setting.ts";
 
 export const nodeSettings = {
   ...membershipSettings,
+  ...provisioningSettings,
   ...tuningSettings,
   ...networkSettings,
   ...servingSettings,

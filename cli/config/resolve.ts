@@ -3,6 +3,8 @@ import { kebabCase } from "../parser/command.ts";
 import { certKeyVariable, readVariable } from "../parser/global_options.ts";
 import type { Environment } from "../context.ts";
 import { ProaError } from "../../src/lib/errors.ts";
+import { defaultDataDirectory } from "../../src/local/paths.ts";
+import { defaultPeerPort, parseServers } from "../../src/local/server_list.ts";
 import type { Owner } from "../../src/storage/mod.ts";
 import type { ConfigFile } from "./config_file.ts";
 import { settingNames, settingOf } from "./node_settings.ts";
@@ -14,6 +16,8 @@ export interface Sources {
   readonly file: ConfigFile | null;
   /** Whose data a directory holds; left out where only a new one will do. */
   readonly ownerOf?: (data: string) => Pick<Owner, "nodeId" | "cluster"> | null;
+  /** Adds the settings that an existing data directory remembers. */
+  readonly inherit?: (data: string, settled: Map<NodeSettingName, Sourced>) => void;
 }
 
 /** A value and its source: `--heartbeat`, `PROA_HEARTBEAT`, `node.toml:7` or `default`. */
@@ -46,11 +50,21 @@ export function sourcedSettings(sources: Sources): ReadonlyMap<NodeSettingName, 
  */
 export function resolveNode(sources: Sources): NodeValues {
   const settled = new Map(sourcedSettings(sources));
+  const isStatic = settled.has("id") || settled.has("servers");
+  const defaultData = isStatic ? null : defaultDataDirectory(sources.env);
+  if (!settled.has("data") && defaultData !== null) settled.set("data", { value: defaultData, source: "default" });
   const data = settled.get("data")?.value;
   const owner = typeof data === "string" ? (sources.ownerOf?.(data) ?? null) : null;
   if (typeof data === "string" && owner !== null) {
     if (!settled.has("id")) settled.set("id", { value: owner.nodeId, source: data });
     if (settled.get("cluster")?.source === "default") settled.set("cluster", { value: owner.cluster, source: data });
+    sources.inherit?.(data, settled);
+  } else if (!isStatic) {
+    // A cluster of one node. A host that joins with a token gets another id and the other members from the cluster.
+    const { advertise } = valuesOf(settled);
+    const servers =
+      advertise === undefined ? parseServers(`1,127.0.0.1:${defaultPeerPort}`) : [{ id: 1, ...advertise }];
+    settled.set("id", { value: 1, source: "default" }).set("servers", { value: servers, source: "default" });
   }
   for (const name of settingNames) {
     const isTold = name === "servers" && (owner !== null || settled.has("join")); // the running cluster says where its nodes are

@@ -17,6 +17,7 @@ export const groupSummaries: Readonly<Record<string, string>> = {
   space: "Stores of their own in one cluster",
   wait: "Wait until something is true",
   node: "Run a node of a cluster",
+  token: "Manage the tokens with which hosts join the cluster",
   auth: "Switch access control on or off, and get tokens",
   user: "Manage users and the roles that they have",
   role: "Manage roles and what they allow",

@@ -95,6 +95,12 @@ export class AuditLog {
     closeSync(this.file);
   }
 
+  /** Switches to a new file if the current file was rotated. A write in progress finishes first. */
+  reopen(): void {
+    this.lookedAt = -Infinity;
+    if (!this.isWriting) this.followRotation();
+  }
+
   private tellStrangers(): void {
     if (this.minuteTimer !== null) clearTimeout(this.minuteTimer);
     this.minuteTimer = null;

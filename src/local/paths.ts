@@ -12,6 +12,12 @@ export function demoDirectory(env: PathEnvironment): string | null {
   return env["HOME"] ? join(env["HOME"], ".local", "state", "proa", "demo") : null;
 }
 
+/** The data directory of a node that is started without `--data`; null if the user has no home directory. */
+export function defaultDataDirectory(env: PathEnvironment): string | null {
+  const demo = demoDirectory({ ...env, HOME: env["HOME"] ?? env["USERPROFILE"] });
+  return demo === null ? null : join(demo, "..", "node");
+}
+
 /** The file in the demo's directory that lists its service ports, one `host:port` a line, while it runs. */
 export function demoEndpointsFile(env: PathEnvironment): string | null {
   const directory = demoDirectory(env);

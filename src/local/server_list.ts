@@ -18,6 +18,8 @@ export interface ServerAddress {
 /** What is added to the replicate port where no service address is given: 4001 becomes 5001. */
 export const servicePortOffset = 1000;
 
+export const defaultPeerPort = 4001;
+
 /** The most nodes of a local cluster: what one block of its ports holds. */
 export const localNodesMax = 9;
 
@@ -38,6 +40,13 @@ export function parseServers(text: string): readonly ServerAddress[] {
 /** `host:port`, with brackets around an IPv6 address. */
 export function formatHostPort({ host, port }: HostPort): string {
   return host.includes(":") ? `[${host}]:${port}` : `${host}:${port}`;
+}
+
+/** Appends `port` to a host name, an IP address or a URL that has none. */
+export function withDefaultPort(address: string, port: number): string {
+  const text = address.trim().replace(/\/$/, "");
+  if (/^(?:\w+:\/\/)?(?:[^:/]+|\[.*\])$/.test(text)) return `${text}:${port}`;
+  return !readEndpoint(text).ok && URL.canParse(`http://[${text}]`) ? `[${text}]:${port}` : text;
 }
 
 /** The list that {@link parseServers} reads back as the same servers. */

@@ -22,9 +22,10 @@ export function notListed(id: number, servers: readonly { readonly id: number }[
 }
 
 /** Where nodes listen, as the operator and the cluster that is joined say. */
-export function serversOf({ servers, join }: NodeSettings): readonly Server[] {
+export function serversOf({ servers, join, advertised }: NodeSettings): readonly Server[] {
   const book = new Map((join?.servers ?? []).map((server) => [server.id, server]));
   for (const server of servers) book.set(server.id, addressesOf(server));
+  if (advertised !== undefined) book.set(advertised.id, addressesOf(advertised));
   return [...book.values()].sort((a, b) => a.id - b.id);
 }
 

@@ -84,7 +84,8 @@ export function newTransport(
  * The cluster id for a directory that has none yet: the same on all nodes, because all are started with the same list.
  * Directories that have one keep it, so that a cluster may move to other addresses.
  */
-export function clusterIdOf({ cluster, servers, join }: NodeSettings): string {
+export function clusterIdOf({ cluster, clusterId, servers, join }: NodeSettings): string {
+  if (clusterId !== undefined) return clusterId;
   if (join !== null) return join.clusterId;
   const hash = createHash("sha256").update(`${cluster}\n`);
   for (const { id, replicate } of servers) hash.update(`${String(id)},${formatHostPort(replicate)}\n`);

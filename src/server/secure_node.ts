@@ -7,6 +7,7 @@ import type { Logger } from "../lib/logger.ts";
 import { NodeTls, type NodeTlsSettings } from "../net/tls/node_tls.ts";
 import { PeerSecurity } from "../net/tls/peer_security.ts";
 import { PeerTls } from "../net/tls/peer_tls.ts";
+import type { CertificatePolicy } from "./managed/certificate_policy.ts";
 
 export interface SecureNode {
   readonly tls: NodeTls;
@@ -16,22 +17,39 @@ export interface SecureNode {
   readonly service: ServiceTls;
 }
 
+/** The parts of the cluster's state that TLS depends on. */
+export interface Membership {
+  readonly hasPeers?: () => boolean;
+  readonly policy?: CertificatePolicy | undefined;
+}
+
 /** How long a node may take to say whether it speaks TLS. Milliseconds. */
 const answerMs = 500;
 
 /** Throws TLS_FAILED for certificates that cannot be used. */
-export function secureNode(settings: NodeTlsSettings, logger: Logger): SecureNode {
-  const tls = new NodeTls(settings, logger);
+export function secureNode(
+  settings: NodeTlsSettings,
+  logger: Logger,
+  { hasPeers, policy }: Membership = {},
+): SecureNode {
+  const tls = new NodeTls(settings, logger, hasPeers);
   const { credentials } = tls;
   const acceptsPlain = settings.mode === "both";
   return {
     tls,
-    peers: new PeerTls({ credentials, paths: tls.settings, acceptsPlain, logger }),
+    peers: new PeerTls({
+      credentials,
+      paths: tls.settings,
+      acceptsPlain,
+      logger,
+      memberProblem: policy?.peerProblem.bind(policy),
+    }),
     service: {
       listen: tls.listener({ answersPlain: true }),
       security: new PeerSecurity(credentials, acceptsPlain ? speaksTls : null),
       acceptsPlain,
       needsCertificate: settings.clientCertificates === "required",
+      clientProblem: policy?.clientProblem.bind(policy),
       certificates: () => tls.certificates(),
     },
   };

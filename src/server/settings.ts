@@ -3,9 +3,12 @@ import type { Logger } from "../lib/logger.ts";
 import type { ListenAddress } from "../local/listen_address.ts";
 import type { ServerAddress } from "../local/server_list.ts";
 import type { NodeTlsSettings } from "../net/tls/node_tls.ts";
-import type { NodeLimits, NodeService } from "../node/mod.ts";
+import type { Node, NodeLimits, NodeService } from "../node/mod.ts";
 import type { Server } from "../raft/mod.ts";
 import type { Runtime } from "../runtime/runtime.ts";
+import type { Disposals } from "../lib/disposals.ts";
+import type { ServiceContext } from "../service/context.ts";
+import type { CertificatePolicy } from "./managed/certificate_policy.ts";
 
 export interface NodeSettings {
   readonly id: number;
@@ -17,6 +20,10 @@ export interface NodeSettings {
   readonly listen?: { readonly replicate: ListenAddress | null; readonly service: ListenAddress | null };
   /** The running cluster that a new node is to join: it starts with an empty configuration and learns the rest from the log. */
   readonly join: { readonly clusterId: string; readonly servers: readonly Server[] } | null;
+  /** The addresses of this node, if they replace those in `servers` and in the log. */
+  readonly advertised?: ServerAddress;
+  /** The id of a new cluster. By default it is derived from `servers`. */
+  readonly clusterId?: string;
   /** The data directory, an absolute path. */
   readonly data: string;
   readonly cluster: string;
@@ -51,6 +58,18 @@ export interface TransportSettings {
 export interface Surroundings {
   readonly runtime: Runtime;
   readonly logger: Logger;
+  /** Called when the data is loaded and no port is open yet. A rejection aborts the start. */
+  readonly beforeListening?: (node: Node) => Promise<void>;
+  /** For a cluster that has its own CA. */
+  readonly certificatePolicy?: (node: () => Node) => CertificatePolicy;
   /** Told once the node serves; it may not be ready yet. */
-  readonly onServing?: (node: NodeService) => void;
+  readonly onServing?: (node: NodeService, serving: Serving) => void;
+}
+
+export interface Serving {
+  readonly context: ServiceContext;
+  /** Collects cleanup for when the node stops. Valid only during `onServing`. */
+  readonly running: Disposals;
+  /** Reads the certificates again and reopens the audit log. */
+  readonly reload: () => void;
 }

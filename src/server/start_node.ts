@@ -16,7 +16,8 @@ import { PeerDiscovery } from "./peer_discovery.ts";
 import { checkClusters } from "./cluster_check.ts";
 import type { Breakable } from "./fault_injection.ts";
 import { newNode, newTransport, clusterIdOf } from "./new_node.ts";
-import type { SecureNode } from "./secure_node.ts";
+import { reportUnreachablePeers, waitForName } from "./reachability.ts";
+import type { Membership, SecureNode } from "./secure_node.ts";
 import type { NodeSettings, Surroundings } from "./settings.ts";
 import { refuseNowhere, refuseOtherMembers, warnOfOpenDoor, warnOfWeakSync } from "./start_checks.ts";
 
@@ -45,7 +46,9 @@ export async function startNode(settings: NodeSettings, around: Surroundings): P
   const key = clusterKeyFile === null ? null : readClusterKey(clusterKeyFile);
   const { listen: { replicate = null, service: listenService = null } = {} } = settings;
   const listen = (): HostPort => listenAt(selfOf(node, settings).replicate, replicate);
-  const secure = await secureBy(settings, logger);
+  let peers = (): readonly Server[] => []; // known once the log is loaded
+  const policy = around.certificatePolicy?.(() => node);
+  const secure = await secureBy(settings, logger, { hasPeers: () => peers().length > 0, policy });
   const peerTls = secure?.peers ?? null;
   const transport = newTransport(settings, { clusterId: identity.clusterId, listen, key, tls: peerTls }, around);
   const breakable = await breakableBy(settings, transport, around);
@@ -56,7 +59,7 @@ export async function startNode(settings: NodeSettings, around: Surroundings): P
   // Nodes with certificates know each other by them, on TCP.
   const isOpen = key === null && (secure === null || settings.transport.kind === "udp");
   const acceptsStrangers = (): boolean => isOpen && !isLoopback(listen().host);
-  const node = newNode(
+  const node: Node = newNode(
     settings,
     { identity, key, acceptsStrangers },
     { storage, snapshots, transport: carrier, logger },
@@ -70,13 +73,18 @@ export async function startNode(settings: NodeSettings, around: Surroundings): P
     node.tell({ kind: "faults-set", facts: { links } });
   });
   const self = selfOf(node, settings);
+  peers = () => node.servers.filter((server) => server.id !== id);
+  if (peers().length > 0) secure?.tls.credentials.verify();
+  await around.beforeListening?.(node);
   if (isOpen) warnOfOpenDoor(listen(), logger);
   if (process.platform === "darwin" && runtime.name === "bun") warnOfWeakSync(logger);
   const discovery = new PeerDiscovery(node, settings.join?.servers ?? [], (others) => {
     transport.setPeers(others.map((server) => ({ id: server.id, ...parseAddress(server).replicate })));
   });
-  await transport.listen();
   const serviceHere = listenAt(self.service, listenService);
+  for (const { host } of [listen(), serviceHere]) await waitForName(host, logger);
+  await transport.listen();
+  running.defer(reportUnreachablePeers(peers, transport, logger));
   const parts = { node, secure, breakable, self, replicateHere: listen(), serviceHere, running };
   const service = await openClientPorts(settings, parts, around);
   breakable?.orders.reload(); // what was ordered before this node could be told
@@ -105,7 +113,11 @@ export async function startNode(settings: NodeSettings, around: Surroundings): P
     node.tell({ kind: "stopping", facts: {} });
     await Promise.race([Promise.all([service.drain(), handOver(node)]), sleep(drainMs)]);
   });
-  around.onServing?.(node);
+  const reload = (): void => {
+    secure?.tls.credentials.reload();
+    service.context.access.audit?.reopen();
+  };
+  around.onServing?.(node, { context: service.context, running, reload });
   return running.move();
 }
 
@@ -121,8 +133,12 @@ async function breakableBy(
 }
 
 /** The certificates of a node, loaded with what speaks TLS; null for a node without. */
-async function secureBy({ tls = null }: NodeSettings, logger: Logger): Promise<SecureNode | null> {
-  return tls === null ? null : (await import("./secure_node.ts")).secureNode(tls, logger);
+async function secureBy(
+  { tls = null }: NodeSettings,
+  logger: Logger,
+  membership: Membership,
+): Promise<SecureNode | null> {
+  return tls === null ? null : (await import("./secure_node.ts")).secureNode(tls, logger, membership);
 }
 
 /** Writes what the node tells into its log, in the same words. */

@@ -6,8 +6,8 @@
  * promise be made. So a store with a group and no identity has lost its identity, an identity without a store has lost
  * its promises, and neither is ever created anew (rule P13).
  */
-import { existsSync } from "node:fs";
-import { join } from "node:path";
+import { accessSync, constants, existsSync } from "node:fs";
+import { dirname, join, resolve } from "node:path";
 import { ProaError } from "../lib/errors.ts";
 import { lockFile, type DirectoryLocation } from "./directory_lock.ts";
 import { createDirectory, explainingFileErrors, namesIn } from "./files.ts";
@@ -89,12 +89,26 @@ function inspect(directory: string, expected: Owner): Identity | null {
   if (found !== null) {
     refuseForeign(directory, found, expected);
     if (!hasStore) throw withoutStore(directory);
-  } else if (!hasStore && !namesIn(directory).every(isOurs)) {
-    throw new ProaError("DATA_FOREIGN", `Cannot open ${directory}: it is not empty, and no data of proa is in it`, {
-      hint: "choose an empty directory, or one that does not exist",
-    });
-  }
+  } else if (!hasStore) refuseOtherFiles(directory);
   return found;
+}
+
+/** Throws unless a new node could use the directory. Changes nothing. */
+export function checkNewDirectory(directory: string): void {
+  explainingFileErrors(`use ${directory}`, () => {
+    refuseOtherFiles(directory);
+    let existing = resolve(directory);
+    while (!existsSync(existing)) existing = dirname(existing);
+    accessSync(existing, constants.W_OK);
+  });
+}
+
+function refuseOtherFiles(directory: string): void {
+  // A joining node stores its certificates in pki before it has a store.
+  if (namesIn(directory).every((name) => isOurs(name) || name === "pki")) return;
+  throw new ProaError("DATA_FOREIGN", `Cannot open ${directory}: it is not empty, and no data of proa is in it`, {
+    hint: "choose an empty directory, or one that does not exist",
+  });
 }
 
 /** What another process that is just creating the directory may put into it. */

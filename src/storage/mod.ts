@@ -1,12 +1,12 @@
 export * from "./storage.ts";
 export { BackupEncoder, BackupFile, type MissingSpace } from "./backup_file.ts";
-export { openDataDirectory, snapshotsDirectory, type DataDirectory } from "./data_directory.ts";
+export { checkNewDirectory, openDataDirectory, snapshotsDirectory, type DataDirectory } from "./data_directory.ts";
 export { directoryInUse, lockDirectory, lockUsedDirectory, type DirectoryLock } from "./directory_lock.ts";
 export { decodeIdentity, hasIdentity, readIdentity, type Identity, type Owner } from "./identity.ts";
 export { inspectDirectory, type InspectedEntry, type StoredLog } from "./inspection.ts";
 export { checkDirectory, type CheckedGroup, type LogReport } from "./log_check.ts";
 export { MemoryStorage } from "./memory.ts";
-export { openFileBytes } from "./files.ts";
+export { createDirectory, explainingFileErrors, openFileBytes, readTextFile, replaceFileDurably } from "./files.ts";
 export type { FileBytes } from "./files.ts";
 export { MemorySnapshots } from "./memory_snapshots.ts";
 export { GroupCommitStorage } from "./group_commit.ts";

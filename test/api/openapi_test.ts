@@ -8,6 +8,7 @@ import { eventJson } from "../../src/events/mod.ts";
 import { samples } from "../events/samples.ts";
 import { isObject, type Schema } from "../helpers/json_schema.ts";
 import { DescribedApi } from "./described_api.ts";
+import { askJoin, askJoinWithoutLeader, joinBody } from "./join_requests.ts";
 import { errorOf, until, withCluster } from "./service_cluster.ts";
 import type { ClusterNode, ServiceCluster } from "./service_cluster.ts";
 
@@ -37,6 +38,7 @@ test("real answers of every route are as described, and all that is described is
   });
   const [api] = served;
   if (api === undefined) throw new Error("there is no document");
+  await withCluster(1, (cluster) => askJoin(api, cluster));
   await withCluster(3, (cluster) => askThree(api, cluster));
   await withCluster(3, (cluster) => askWithoutMajority(api, cluster));
   expect(api.problems).toEqual([]);
@@ -139,7 +141,11 @@ async function askAsStranger(api: DescribedApi, ask: Ask): Promise<void> {
       .replace("{id}", "7")
       .replace("{name}", "ada")
       .replace("{space}", "default");
-    const body = operation.endsWith("/token") ? json({ user: "ada", password: "no", ttl: "1h" }) : {};
+    const body = operation.endsWith("/token")
+      ? json({ user: "ada", password: "no", ttl: "1h" })
+      : operation === "POST /v1/join"
+        ? json(joinBody)
+        : {};
     expect([call, (await ask(call, body)).status]).toEqual([call, 401]);
   }
   expect((await ask("POST /v1/auth/token", json({ user: "ada", password: "y", ttl: "1h" }))).status).toBe(200);
@@ -424,6 +430,7 @@ async function askWithoutMajority(api: DescribedApi, cluster: ServiceCluster): P
   cluster.isolate(3);
   await until(() => cluster.nodes.every(({ node }) => node.view(0).leader === null));
   const { url } = cluster.one;
+  await askJoinWithoutLeader(api, url);
   for (const [call, init] of writes) await settled(() => api.ask(url, call, { ...init, ...quick }), 503);
   for (const path of [
     "/v1/kv/a",

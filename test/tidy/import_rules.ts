@@ -31,7 +31,7 @@ const reaches: Readonly<Record<string, Reach>> = {
   health: { uses: ["lib", "raft", "wire"], types: ["node", ...ports], builtins: [] },
   faults: { uses: ["lib"], types: ["raft", "transport", "client", "wire"], builtins: [] },
   service: {
-    uses: ["auth", "events", "http", "node", "wire", "lib", "client", "rest"],
+    uses: ["tls", "auth", "events", "http", "node", "wire", "lib", "client", "rest"],
     types: ["raft", "runtime"],
     builtins: null,
   },
@@ -114,7 +114,7 @@ const packages: readonly { readonly name: string; readonly in: RegExp }[] = [
   { name: "preact", in: /^src\/ui\/page\// },
   { name: "@preact/signals", in: /^src\/ui\/page\// },
   { name: "uplot", in: /^src\/ui\/page\// },
-  { name: "zod", in: /^(cli|src\/service|src\/protocols\/rest)\/|^src\/node\/(options|config)\.ts$/ },
+  { name: "zod", in: /^(cli|src\/server|src\/service|src\/protocols\/rest)\/|^src\/node\/(options|config)\.ts$/ },
 ];
 
 const testNames = new Set(["describe", "expect", "test"]);

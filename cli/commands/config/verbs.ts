@@ -65,6 +65,7 @@ function misfitsOf(file: ConfigFile): readonly LocatedMistake[] {
 }
 
 function missingIn({ values }: ConfigFile): readonly string[] {
+  if (values.has("init") || values.has("advertise") || values.has("tokenFile")) return [];
   const missing = settingNames.filter((name) => settingOf(name).isNeeded && !values.has(name));
   return missing.map((name) => settingOf(name).key);
 }

@@ -9,16 +9,24 @@ import { parseServers } from "../../../src/local/server_list.ts";
 
 const config = option("file", text, "a file with settings, see proa help config", { defaultText: "$PROA_CONFIG" });
 
+const data = option("directory", pathText, "the data directory of the node", {
+  defaultText: "$PROA_DATA, or ~/.local/state/proa/node",
+});
+
 const start = command({
   path: ["node", "start"],
   summary: "Run a node in the foreground until it is told to stop",
   description:
-    "All nodes of a cluster are started with the same server list. What happens is logged on stderr. SIGTERM and SIGINT end the node in order; " +
-    "whatever happens to its process, all that it acknowledged is on its disk. Each setting may also come from a variable, such as PROA_LOG_LEVEL, " +
-    "or from the file that --config names: a flag wins over a variable, a variable over the file.",
+    "Without flags, runs one durable node on loopback. --init creates a cluster with TLS and users, which other hosts join with --join and --token. " +
+    "Alternatively, start all nodes with the same --servers. The node logs to stderr, shuts down gracefully on SIGTERM and SIGINT, and reloads on SIGHUP. " +
+    "Each setting can also come from a variable, such as PROA_LOG_LEVEL, or from the --config file: a flag overrides a variable, and a variable overrides the file.",
   args: {},
   options: {
     ...nodeSettingFlags,
+    token: option("token", text, "the join token from --init or proa token create", {
+      defaultText: "$PROA_JOIN_TOKEN",
+    }),
+    newCa: flag("with --init on a cluster of one node: replace the CA, which invalidates all certificates and tokens"),
     config,
     allowFaults: option(
       "directory",
@@ -29,6 +37,12 @@ const start = command({
   },
   timeLimit: "served",
   examples: [
+    { command: "proa node start", does: "one node on 127.0.0.1:5001" },
+    { command: "proa node start --init --advertise host-a", does: "the first host of a secure cluster" },
+    {
+      command: "proa node start --join host-a --token-file token.txt",
+      does: "each further host, or a host that lost its disk",
+    },
     {
       command: "proa node start --id 1 --servers '1,127.0.0.1:4001;2,127.0.0.1:4002;3,127.0.0.1:4003' --data ./n1",
       does: "the first of three nodes on this machine; clients use port 5001",
@@ -57,7 +71,7 @@ const stop = command({
   description: "Exits with 5 when no node runs there.",
   args: {},
   options: {
-    data: needed("data", "directory", text, "the data directory of the node"),
+    data,
     force: flag("end it at once, as a power cut would (SIGKILL)"),
   },
   timeLimit: "step",
@@ -113,7 +127,19 @@ const recover = command({
   run: async ({ options }, context) => (await import("./recover.ts")).recoverNode(options, context),
 });
 
-export const nodeCommands = [start, stop, status, recover] as const;
+const resetPassword = command({
+  path: ["node", "reset-password"],
+  summary: "Set a new root password, using access to the files of a running node",
+  description:
+    "Prompts for the password, or reads it from stdin. Creates the user root if it was deleted. The cluster needs a quorum and keeps serving.",
+  args: {},
+  options: { data },
+  timeLimit: "step",
+  examples: [{ command: "proa node reset-password --data /var/lib/proa", does: "as root or as the user of the node" }],
+  run: async ({ options }, context) => (await import("./reset_password.ts")).resetPassword(options, context),
+});
+
+export const nodeCommands = [start, stop, status, recover, resetPassword] as const;
 
 /** An option that must be given. */
 function needed<T>(name: string, placeholder: string, parse: Parse<T>, description: string): OptionSpec<T> {

@@ -1,9 +1,15 @@
 /** What a new node asks a running cluster before it joins: which one it is, and where its nodes listen. */
+import { rmSync } from "node:fs";
+import { join } from "node:path";
 import { HttpClient } from "../../../src/client/http/client.ts";
-import { isRecord, parseJson } from "../../../src/lib/json.ts";
+import { parseJson } from "../../../src/lib/json.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
 import type { Server } from "../../../src/raft/mod.ts";
 import { readIdentity } from "../../../src/storage/mod.ts";
+import type { NodeService } from "../../../src/node/mod.ts";
+import { readStateJson, writeStateFile } from "../../../src/server/state_files.ts";
+import { joinMembers } from "../../../src/service/join/messages.ts";
+import { readClusterKey } from "../../../src/transport/mod.ts";
 
 export interface RunningCluster {
   readonly cluster: string;
@@ -21,15 +27,19 @@ const patienceMs = 5000;
  */
 export async function runningCluster(
   endpoints: readonly string[],
-  { id, data }: { readonly id: number; readonly data: string },
+  {
+    id,
+    data,
+    clusterKeyFile,
+  }: { readonly id: number; readonly data: string; readonly clusterKeyFile?: string | undefined },
 ): Promise<RunningCluster> {
   const known = readIdentity(data);
   let status: Status;
   try {
-    status = await statusOf(endpoints);
+    status = await statusOf(endpoints, clusterKeyFile);
   } catch (error) {
     if (known === null || !(error instanceof ProaError)) throw error;
-    return { cluster: known.cluster, clusterId: known.clusterId, servers: [] };
+    return rememberedJoin(data) ?? { cluster: known.cluster, clusterId: known.clusterId, servers: [] };
   }
   const { cluster, cluster_id: clusterId, servers, members } = status;
   if (known === null) refuseForgotten(id, members, data);
@@ -41,16 +51,46 @@ export async function runningCluster(
   return { cluster, clusterId, servers };
 }
 
+/** The members that a node learned when it joined, if it stopped before its own log listed them. */
+export function rememberedJoin(data: string): RunningCluster | null {
+  const stored = readStateJson(
+    join(data, "joining.json"),
+    joinMembers.pick({ cluster: true, cluster_id: true, servers: true }),
+  );
+  if (stored === null || stored.cluster_id !== readIdentity(data)?.clusterId) return null;
+  return { cluster: stored.cluster, clusterId: stored.cluster_id, servers: stored.servers };
+}
+
+/** Stores the members until a start finds this node in its own log. After that, the addresses would only go stale. */
+export function keepJoinedServers(
+  data: string,
+  { cluster, clusterId, servers }: RunningCluster,
+  node: NodeService,
+): void {
+  const path = join(data, "joining.json");
+  const { voters, learners } = node.status(0).members;
+  if ([...voters, ...learners].includes(node.id)) rmSync(path, { force: true });
+  else writeStateFile(path, `${JSON.stringify({ cluster, cluster_id: clusterId, servers })}\n`);
+}
+
 /** What the first node says that answers. */
-async function statusOf(endpoints: readonly string[]): Promise<Status> {
+async function statusOf(endpoints: readonly string[], clusterKeyFile: string | undefined): Promise<Status> {
   const client = new HttpClient({ endpoints, deadline: performance.now() + patienceMs, trace: () => undefined });
-  const { body, endpoint } = await client.read({ method: "GET", path: "/api/status", doing: "join the cluster" });
-  const status = parseJson(body);
+  const request = { method: "GET", doing: "join the cluster" } as const;
+  // Older builds have only the status route, which requires a user once users are enabled.
+  const { body, endpoint } = await client.read({ ...request, path: "/api/status" }).catch((error: unknown) => {
+    if (!(error instanceof ProaError) || error.code !== "UNAUTHORIZED") throw error;
+    const headers = {
+      "x-proa-cluster-key": clusterKeyFile === undefined ? "none" : readClusterKey(clusterKeyFile).fingerprint,
+    };
+    return client.read({ ...request, path: "/v1/join/members", headers }).catch(() => Promise.reject(error));
+  });
+  const status = joinMembers.safeParse(parseJson(body)).data;
   const refuse = (reason: string): ProaError =>
     new ProaError("UNREACHABLE", `Cannot join the cluster: ${endpoint} ${reason}`, {
       hint: "name service ports of running nodes with --join host:port,…",
     });
-  if (!isStatus(status)) throw refuse("is no node of proa");
+  if (status === undefined) throw refuse("is no node of proa");
   if (status.removed) throw refuse("has left the cluster, and does not know its present members");
   return status;
 }
@@ -70,34 +110,4 @@ function refuseForgotten(id: number, { voters, outgoing, retired }: Status["memb
   );
 }
 
-interface Status {
-  readonly cluster: string;
-  readonly cluster_id: string;
-  readonly servers: readonly Server[];
-  readonly removed: boolean;
-  readonly members: {
-    readonly voters: readonly number[];
-    readonly outgoing: readonly number[];
-    readonly retired: readonly number[];
-  };
-}
-
-function isStatus(value: unknown): value is Status {
-  if (!isRecord(value)) return false;
-  const { members, servers } = value;
-  return (
-    typeof value["cluster"] === "string" &&
-    typeof value["cluster_id"] === "string" &&
-    typeof value["removed"] === "boolean" &&
-    isRecord(members) &&
-    ["voters", "outgoing", "retired"].every((name) => Array.isArray(members[name])) &&
-    Array.isArray(servers) &&
-    servers.every(
-      (server) =>
-        isRecord(server) &&
-        typeof server["id"] === "number" &&
-        typeof server["replicate"] === "string" &&
-        typeof server["service"] === "string",
-    )
-  );
-}
+type Status = ReturnType<typeof joinMembers.parse>;

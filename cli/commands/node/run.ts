@@ -3,25 +3,37 @@ import { resolve } from "node:path";
 import type { NodeValues } from "../../config/node_settings.ts";
 import type { Context } from "../../context.ts";
 import { setProcessAuthorization } from "../../../src/client/credentials.ts";
-import { runningCluster } from "./join.ts";
+import { keepJoinedServers, rememberedJoin, runningCluster } from "./join.ts";
 import { errorReport } from "../../output/error_report.ts";
 import { err } from "../../output/output.ts";
 import { placesOf } from "../../config/places.ts";
-import { drainMs, startNode } from "../../../src/server/start_node.ts";
+import { drainMs } from "../../../src/server/start_node.ts";
 import { productVersion } from "../../version.ts";
 import { journalMarks } from "../../process/journal.ts";
 import { serviceManager } from "../../process/service_manager.ts";
 import { exitOfSignal, StopSignals } from "../../process/stop_signals.ts";
 import { CorruptError, ProaError } from "../../../src/lib/errors.ts";
-import { jsonLogger, lineLogger, type LogLevel } from "../../../src/lib/logger.ts";
+import type { Logger } from "../../../src/lib/logger.ts";
 import { defaultLimits, type NodeLimits, smallMemoryLimits } from "../../../src/node/mod.ts";
 import type { NodeTlsSettings } from "../../../src/net/tls/node_tls.ts";
+import type { Disposals } from "../../../src/lib/disposals.ts";
+import { startTask } from "../../../src/server/background_task.ts";
+import type { ManagedOptions } from "../../../src/server/managed/options.ts";
+import { managedMember, provisionAndStart } from "../../../src/server/managed/start.ts";
+import { refuseOpenPeerPort } from "../../../src/server/open_peer_port.ts";
+import { rootResetTask } from "../../../src/server/root_reset.ts";
+import type { NodeSettings } from "../../../src/server/settings.ts";
+import { hasIdentity } from "../../../src/storage/mod.ts";
+import { rememberSettings } from "../../config/remembered.ts";
+import { type ManagedFlags, managedOptions } from "./managed.ts";
+import { NodeLog } from "./node_log.ts";
+import { type Configuration, reloadConfiguration } from "./reload.ts";
 
 /** How long a node may take to close its connections and its log. Milliseconds. */
 const closeMs = 10_000;
 
 /** What only the command line says. */
-export interface TypedAlone {
+export interface TypedAlone extends ManagedFlags {
   readonly allowFaults: string | undefined;
   readonly exitWithParent: boolean;
 }
@@ -29,34 +41,97 @@ export interface TypedAlone {
 /** Runs until SIGTERM, SIGINT or, if asked for, the end of stdin; then ends the process with 143, 130 or 0. */
 export async function runNode(
   values: NodeValues,
-  options: TypedAlone,
-  { runtime, output, env }: Context,
+  options: TypedAlone & { readonly configuration: Configuration },
+  context: Context,
 ): Promise<never> {
-  const { id, data, cluster, logLevel, mtu = null } = values;
-  const limits = limitsOf(values);
-  const isJson = values.logFormat === "json";
+  const { runtime, output, env } = context;
+  const { data } = values;
   const marked = journalMarks(env);
-  crashOnUncaughtError({ json: isJson || output.mode !== "table", data, marked });
+  crashOnUncaughtError({ json: values.logFormat === "json" || output.mode !== "table", data, marked });
   const signals = new StopSignals().first.then((signal) => exitOfSignal[signal]);
-  const ends = options.exitWithParent ? [signals, endOfInput().then(() => 0)] : [signals];
-  const write = (line: string, level: LogLevel): void => {
-    err(marked(line, level));
-  };
-  const lines = { minLevel: logLevel, timestamp: () => new Date().toISOString(), write };
-  const logger = isJson ? jsonLogger({ ...lines, always: { node: id } }) : lineLogger(lines);
+  const ended = Promise.race(options.exitWithParent ? [signals, endOfInput().then(() => 0)] : [signals]);
+  const isNew = !hasIdentity(data);
+  let id = isNew ? (options.configuration.atStart.id ?? null) : values.id;
+  const logger = new NodeLog({ ...values, id }, (line, level) => err(marked(line, level)));
+  process.on("SIGHUP", () => void reloadConfiguration(options.configuration, logger));
   const manager = await serviceManager(runtime, env, logger);
-  const transport = { kind: values.transport, mtu, clusterKeyFile: values.clusterKeyFile ?? null };
-  const { servers, observers } = placesOf(values);
+  const managed = managedOptions(values, options, context, logger);
+  const isManaged = managed.init || managed.token !== null || managedMember(data) !== null;
+  if (isNew) checkFirstStart(options.configuration.atStart, managed, isManaged);
+  if (id === null && !isManaged) logger.log("info", "creating a cluster of one node", { data: resolve(data) });
+
+  const join = isManaged ? null : await joinById(values, logger);
+  setProcessAuthorization(null); // it was for the cluster that the node joins: from here on it answers for others
+  const starting = provisionAndStart(settingsOf(values, options, join), managed, {
+    runtime,
+    logger,
+    async beforeListening(node) {
+      ({ id } = node);
+      logger.configure({ id });
+      if (values.insecure !== true) await refuseOpenPeerPort(node);
+      rememberSettings(values);
+      if (join !== null) keepJoinedServers(data, join, node);
+    },
+    onServing(node, { context: service, running, reload }) {
+      manager.follow(node);
+      process.on("SIGHUP", reload);
+      running.defer(startTask(rootResetTask(data, logger), service, logger));
+    },
+  }).catch((error: unknown) => {
+    throw explained(error, data);
+  });
+  // A start can wait indefinitely, for DNS or for the cluster to join. A signal must end that, too.
+  const running: Disposals | null = await Promise.race([starting, ended.then(() => null)]);
+  const exit = await ended;
+  manager.stopping(drainMs + closeMs);
+  if (running !== null) logger.log("info", `node ${String(id)} stops`);
+  await running?.disposeAsync();
+  process.exit(exit);
+}
+
+/** Rejects flags that mix the two ways to form a cluster. */
+function checkFirstStart(given: Configuration["atStart"], { init, join }: ManagedOptions, isManaged: boolean): void {
+  const usage = (message: string, hint: string): ProaError => new ProaError("USAGE", message, { hint });
+  if (isManaged && (given.id ?? given.servers ?? given.members ?? given.observers) !== undefined)
+    throw usage(
+      `--id and --servers cannot be combined with ${init ? "--init" : "a join token"}`,
+      "the cluster assigns ids; set the address with --advertise",
+    );
+  if (isManaged && given.tls === "both")
+    throw usage("--tls both requires --cert", "a cluster with its own CA always uses TLS");
+  if (!isManaged && join.length > 0 && given.id === undefined)
+    throw usage(
+      "--join requires --token or --id",
+      "get a token with proa token create, or an id with proa cluster add",
+    );
+  if (!isManaged && (given.learner ?? given.tlsSan ?? given.certLifetime) !== undefined)
+    throw usage("--learner, --tls-san and --cert-lifetime require --init or a join token", "see docs/start/cluster.md");
+}
+
+type Joined = ReturnType<typeof rememberedJoin>;
+
+/** The cluster that a node joins under an id from `proa cluster add`. */
+async function joinById(values: NodeValues, logger: Logger): Promise<Joined> {
+  const { id, join, clusterKeyFile } = values;
+  const data = resolve(values.data);
+  if (join === undefined) return rememberedJoin(data);
   const tls = tlsOf(values);
-  if (tls !== null && values.join !== undefined) {
+  if (tls !== null) {
     const [{ secureNode }, { setProcessSecurity }] = await Promise.all([
       import("../../../src/server/secure_node.ts"),
       import("../../../src/client/security.ts"),
     ]);
     setProcessSecurity(secureNode(tls, logger).service.security); // the cluster is asked as nodes ask each other
   }
-  const join = values.join === undefined ? null : await runningCluster(values.join, { id, data: resolve(data) });
-  const settings = {
+  return runningCluster(join, { id, data, clusterKeyFile });
+}
+
+function settingsOf(values: NodeValues, options: TypedAlone, join: Joined): NodeSettings {
+  const { id, data, cluster, mtu = null } = values;
+  const { servers, observers } = placesOf(values);
+  const [limits, tls] = [limitsOf(values), tlsOf(values)];
+  const transport = { kind: values.transport, mtu, clusterKeyFile: values.clusterKeyFile ?? null };
+  return {
     id,
     servers,
     observers,
@@ -76,21 +151,6 @@ export async function runNode(
     ui: values.noUi !== true,
     version: productVersion,
   };
-  setProcessAuthorization(null); // it was for the cluster that the node joins: from here on it answers for others
-  const running = await startNode(settings, {
-    runtime,
-    logger,
-    onServing: (node) => {
-      manager.follow(node);
-    },
-  }).catch((error: unknown) => {
-    throw explained(error, data);
-  });
-  const exit = await Promise.race(ends);
-  manager.stopping(drainMs + closeMs);
-  logger.log("info", `node ${String(id)} stops`);
-  await running.disposeAsync();
-  process.exit(exit);
 }
 
 /** Null for a node without a certificate. Throws USAGE where the rest is named without it. */

@@ -1,5 +1,7 @@
 /** How `proa node start` begins: finds out what the node is started with, then loads what serves. */
-import { resolveNode } from "../../config/resolve.ts";
+import { resolveNode, sourcedSettings, valuesOf } from "../../config/resolve.ts";
+import { inheritSettings } from "../../config/remembered.ts";
+import { refuseUnreadableFiles } from "./file_access.ts";
 import type { ConfigFile } from "../../config/config_file.ts";
 import type { NodeSettingValues } from "../../config/node_settings.ts";
 import type { Context } from "../../context.ts";
@@ -11,11 +13,15 @@ interface StartRequest extends NodeSettingValues, TypedAlone {
 }
 
 export async function startNodeWith(options: StartRequest, context: Context): Promise<never> {
-  const file = await configFile(options, context);
-  const values = resolveNode({ typed: options, env: context.env, file, ownerOf: readIdentity });
+  const sources = { typed: options, env: context.env, file: await configFile(options, context) };
+  const atStart = valuesOf(sourcedSettings(sources));
+  if (atStart.data !== undefined) refuseUnreadableFiles(atStart.data);
+  const values = resolveNode({ ...sources, ownerOf: readIdentity, inherit: inheritSettings });
   context.runtime.prepareToServe(values.memory); // may begin anew: what is loaded by now is loaded twice
   const { runNode } = await import("./run.ts");
-  return runNode(values, options, context);
+  const read = async (): Promise<typeof atStart> =>
+    valuesOf(sourcedSettings({ ...sources, file: await configFile(options, context) }));
+  return runNode(values, { ...options, configuration: { atStart, read } }, context);
 }
 
 /** What reads configuration files is large: only nodes that have one load it. */

@@ -9,14 +9,16 @@ import { ProaError } from "../../../src/lib/errors.ts";
 import { lockHolder } from "../../../src/local/lock_holder.ts";
 import { type NodeFile, readNodeFile } from "../../../src/local/node_file.ts";
 import { killNode, stopNode } from "../../../src/local/node_process.ts";
+import { defaultDataDirectory } from "../../../src/local/paths.ts";
 import { quoteWord } from "../../../src/lib/shell_quote.ts";
 import { directoryInUse } from "../../../src/storage/mod.ts";
 
 /** Ends the node that serves a data directory. */
 export async function stopNodeOf(
-  { data, force }: { readonly data: string; readonly force: boolean },
-  { runtime, output, deadline }: Context,
+  { data: given, force }: { readonly data: string | undefined; readonly force: boolean },
+  { runtime, output, deadline, env }: Context,
 ): Promise<void> {
+  const data = dataOf(given, env);
   const recorded = nodeOf(data, runtime);
   const pid = lockHolder(resolve(data), recorded.pid);
   if (pid === null) {
@@ -73,7 +75,15 @@ function placeOf({ service, serviceHere = service }: NodeFile): string {
   return serviceHere;
 }
 
-function nodeOf(data: string, runtime: Context["runtime"]): NodeFile {
+/** The data directory that `proa node start` would use. */
+export function dataOf(given: string | undefined, env: Context["env"]): string {
+  const data = given ?? env["PROA_DATA"] ?? defaultDataDirectory(env);
+  if (data !== null) return data;
+  throw new ProaError("USAGE", "Cannot do this without --data", { hint: "add --data <directory>" });
+}
+
+/** The node that runs on a data directory. Throws NOT_FOUND if there is none. */
+export function nodeOf(data: string, runtime: Context["runtime"]): NodeFile {
   const directory = resolve(data);
   const node = readNodeFile(directory);
   if (node !== null && directoryInUse({ runtime, directory })) return node;

@@ -1,7 +1,13 @@
 /** Node settings: identity, addresses and data directory. */
 import { ProaError } from "../../../src/lib/errors.ts";
 import { formatListenAddress, parseListenAddress } from "../../../src/local/listen_address.ts";
-import { formatServers, parseServers } from "../../../src/local/server_list.ts";
+import {
+  defaultPeerPort,
+  formatServers,
+  parseServers,
+  servicePortOffset,
+  withDefaultPort,
+} from "../../../src/local/server_list.ts";
 import { option } from "../../parser/command.ts";
 import { pathText } from "../../parser/home_path.ts";
 import { endpointList, idList, integer } from "../../parser/values.ts";
@@ -58,8 +64,9 @@ export const membershipSettings = {
     sample: "127.0.0.1:5001",
     option: option(
       "list",
-      endpointList,
-      "join the running cluster that serves at these endpoints, host:port,…, instead of making a new one",
+      (value) =>
+        endpointList(value.replace(/[^,;\s]+/g, (host) => withDefaultPort(host, defaultPeerPort + servicePortOffset))),
+      "join the cluster at these service addresses, host[:5001],…; requires --token, or --id after proa cluster add",
     ),
     toml: (endpoints) => endpoints.join(","),
   }),
@@ -86,7 +93,11 @@ export const membershipSettings = {
     shape: { kind: "path" },
     sample: "./n1",
     isNeeded: true,
-    option: option("directory", pathText, "where this node keeps its data, made when it does not exist"),
+    option: option(
+      "directory",
+      pathText,
+      "the data directory, created if missing; without --id and --servers it defaults to ~/.local/state/proa/node",
+    ),
     toml: (value) => value,
   }),
   cluster: setting({

@@ -1,6 +1,7 @@
 /** Certificates in files that are read again when they change, so that no program has to be restarted for new ones. */
 import { ProaError } from "../../lib/errors.ts";
 import type { Logger } from "../../lib/logger.ts";
+import { reportInternalError } from "../http/failure_boundary.ts";
 import { checkMaterial } from "./checks.ts";
 import type { ClientMaterial, TlsCredentials, TlsPaths } from "./credentials.ts";
 import { readMaterial, stateOfFiles } from "./files.ts";
@@ -45,8 +46,8 @@ export class WatchedFiles<M extends ClientMaterial> implements TlsCredentials<M>
       this.material = this.read();
       logger.log("info", "certificates read again", { file: paths.cert, expires: this.expiry() });
     } catch (error) {
-      if (!(error instanceof ProaError)) throw error;
-      logger.log("warn", "new certificates cannot be used yet, the old ones stay", { reason: error.message });
+      if (!(error instanceof ProaError)) reportInternalError("certificate", error);
+      else logger.log("warn", "new certificates cannot be used yet, the old ones stay", { reason: error.message });
     }
     return this.material;
   }

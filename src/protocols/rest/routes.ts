@@ -20,6 +20,15 @@ import {
 } from "./access/user_routes.ts";
 import { getLive, getReady, getStatus, postTransfer } from "./cluster/cluster_routes.ts";
 import { postCompact } from "./cluster/compact_routes.ts";
+import {
+  deleteJoinToken,
+  getJoin,
+  getJoinMembers,
+  getJoinTokens,
+  isJoinTokenPath,
+  postJoin,
+  postJoinTokens,
+} from "./cluster/join_routes.ts";
 import { postLevel } from "./cluster/level_routes.ts";
 import { getMachine } from "./cluster/machine_route.ts";
 import { getMembers, postMembers } from "./cluster/members_routes.ts";
@@ -134,6 +143,10 @@ const routesOfNodes: readonly Route[] = [
     methods: { GET: forUsers(getSpace), PATCH: forRoot(patchSpace), DELETE: forRoot(deleteSpace) },
   },
   exact("/v1/members", { GET: forUsers(getMembers), POST: forRoot(postMembers) }),
+  exact("/v1/join", { GET: forAnybody(getJoin), POST: forAnybody(postJoin) }), // the join token is the credential
+  exact("/v1/join/members", { GET: forAnybody(getJoinMembers) }), // the handler accepts peers and users
+  exact("/v1/join/tokens", { GET: forRoot(getJoinTokens), POST: forRoot(postJoinTokens) }),
+  { path: "/v1/join/tokens/{name}", matches: isJoinTokenPath, methods: { DELETE: forRoot(deleteJoinToken) } },
   exact("/v1/level", { POST: forRoot(postLevel) }),
   exact("/v1/auth", { GET: forAnybody(getAuth), POST: forRoot(postAuth) }),
   exact("/v1/auth/token", { POST: forAnybody(postToken) }),

@@ -33,6 +33,7 @@ import {
   badToken,
   barred,
   busy,
+  expiredProof,
   expiredToken,
   forbidden,
   noUser,
@@ -264,7 +265,8 @@ export class Access {
   private identityOfToken(token: string): Identity {
     const claims = readToken(token, this.seal);
     if (claims === null) return { kind: "nobody", problem: badToken() };
-    if (claims.expiresAt <= Date.now()) return { kind: "nobody", problem: expiredToken() };
+    if (claims.expiresAt <= Date.now())
+      return { kind: "nobody", problem: claims.kind === "user" ? expiredToken() : expiredProof(claims.expiresAt) };
     return claims.kind === "node"
       ? { kind: "node" }
       : { ...claims, kind: "user", isForwarded: claims.kind === "forwarded" };

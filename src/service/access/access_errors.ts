@@ -78,3 +78,13 @@ export function unreadableLease(user: string): ProaError {
     hint: "proa lease ls shows leases without their keys",
   });
 }
+
+/** The forwarding node considered the credential valid, so the two nodes disagree about the time. */
+export function expiredProof(expiresAt: number): ProaError {
+  const seconds = Math.round((Date.now() - expiresAt) / 1000);
+  if (seconds < 5) return expiredToken(); // it expired in transit
+  return unauthorized(
+    `the clocks of two nodes differ by at least ${seconds} s, so a forwarded credential has expired`,
+    "synchronize the clocks with NTP; proa doctor shows the difference",
+  );
+}

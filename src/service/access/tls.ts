@@ -18,14 +18,16 @@ export interface ServiceTls {
   /** Whether clients without TLS are served, too. */
   readonly acceptsPlain: boolean;
   readonly needsCertificate: boolean;
+  /** Further reasons to reject a client, such as the certificate of a removed node. */
+  readonly clientProblem?: ((client: ClientConnection) => string | null) | undefined;
   readonly certificates?: () => readonly ShownCertificate[];
 }
 
 /** Says to plain clients that this port speaks TLS as well: nodes ask for it while a cluster changes. */
 export const tlsHeader = "x-proa-tls";
 
-/** What service managers and balancers ask, which have no certificate; it tells nothing of the store. */
-const openPaths: ReadonlySet<string> = new Set(["/livez", "/readyz"]);
+/** Probes and joining hosts have no certificate. These paths reveal no stored data. */
+const openPaths: ReadonlySet<string> = new Set(["/livez", "/readyz", "/v1/join"]);
 
 /** Throws UNAUTHORIZED for a client that this node does not serve. */
 export function checkClient(client: ClientConnection, path: string, tls: ServiceTls): void {
@@ -36,7 +38,10 @@ export function checkClient(client: ClientConnection, path: string, tls: Service
       "name the authority of the cluster, as with --ca ca.crt, or write https://",
     );
   }
-  if (!tls.needsCertificate || client.certificate !== null || openPaths.has(path)) return;
+  if (openPaths.has(path)) return;
+  const problem = tls.clientProblem?.(client) ?? null;
+  if (problem !== null) throw unauthorized(problem, "use a current client certificate: see docs/start/cluster.md");
+  if (!tls.needsCertificate || client.certificate !== null) return;
   if (client.certificateProblem !== null)
     throw unauthorized(
       client.certificateProblem,

@@ -13,6 +13,7 @@ import { changeBody } from "../cluster/members_routes.ts";
 import { newSpaceBody, spaceChangeBody } from "../spaces/space_routes.ts";
 import { contentTypes } from "../../../service/metrics/exposition.ts";
 import { nodeEvent } from "./event_schemas.ts";
+import { joinOperationDocs } from "./join_operations.ts";
 import * as shapes from "./schemas.ts";
 
 /** A JSON Schema, as far as parameters need one. */
@@ -316,6 +317,7 @@ export const operationDocs: Readonly<Record<string, OperationDoc>> = {
     answers: { 200: [json(shapes.compacted)] },
     errors: [400, 404, 410, 413, 503, 504],
   },
+  ...joinOperationDocs,
   "POST /v1/level": {
     summary:
       "Let the log hold what needs this level, once every member has reached it: older builds cannot take part afterwards",

@@ -1,0 +1,82 @@
+/** The command line's part of `--init` and of joining with a token: the token's sources, the output and the context. */
+import { joinTokenPrefix, parseJoinToken } from "../../../src/auth/join_token.ts";
+import { readContexts } from "../../../src/client/contexts.ts";
+import { ProaError } from "../../../src/lib/errors.ts";
+import type { Logger } from "../../../src/lib/logger.ts";
+import { certificateLifetimeMsDefault } from "../../../src/net/tls/member_certificate.ts";
+import type { AdministratorAccess, ManagedOptions } from "../../../src/server/managed/options.ts";
+import { saveContext } from "../../client/contexts.ts";
+import type { NodeValues } from "../../config/node_settings.ts";
+import type { Context, Environment } from "../../context.ts";
+import { readTokenFile } from "../token/verbs.ts";
+
+export interface ManagedFlags {
+  readonly token: string | undefined;
+  readonly tokenFile: string | undefined;
+  readonly newCa: boolean;
+}
+
+export function managedOptions(
+  values: NodeValues,
+  flags: ManagedFlags,
+  { env, output }: Context,
+  logger: Logger,
+): ManagedOptions {
+  if (flags.newCa && values.init !== true) throw new ProaError("USAGE", "--new-ca requires --init");
+  return {
+    init: values.init === true,
+    newCa: flags.newCa,
+    join: values.join ?? [],
+    token: tokenSource(values, flags, env),
+    advertise: values.advertise ?? null,
+    learner: values.learner === true,
+    hosts: values.tlsSan ?? [],
+    certificateLifetimeMs: values.certLifetime ?? certificateLifetimeMsDefault,
+    clientCertificates: values.clientCerts ?? "optional",
+    insecure: values.insecure === true,
+    onInitialized({ text, id, caFingerprint }, endpoint) {
+      logger.log("info", "cluster initialized with TLS and users", { token_id: id });
+      if (caFingerprint === null) return; // the operator has the pre-shared token already
+      const join = `proa node start --join ${endpoint.replace(/^([^[]*):5001$/, "$1")} --token ${text}`;
+      output.result(
+        { token: text, token_id: id, endpoint },
+        () => `To add a host within the next 24 hours, run there:\n\n  ${join}\n\n`,
+      );
+    },
+    onAdministrator(access) {
+      try {
+        saveAdministratorContext(access, env, logger);
+      } catch (error) {
+        if (!(error instanceof ProaError)) throw error;
+        logger.log("warn", "no context saved", { reason: error.message, hint: `use --cert ${access.cert}` });
+      }
+    },
+  };
+}
+
+function tokenSource({ tokenFile }: NodeValues, flags: ManagedFlags, env: Environment): ManagedOptions["token"] {
+  if (flags.token !== undefined && flags.tokenFile !== undefined)
+    throw new ProaError("USAGE", "Use either --token or --token-file");
+  // PROA_TOKEN normally holds the access token of a user.
+  const general = env["PROA_TOKEN"]?.includes(joinTokenPrefix) === true ? env["PROA_TOKEN"] : undefined;
+  const variable = env["PROA_JOIN_TOKEN"] === "" ? general : (env["PROA_JOIN_TOKEN"] ?? general);
+  const text = flags.tokenFile === undefined ? (flags.token ?? variable) : undefined;
+  if (text !== undefined) return () => parseJoinToken(text);
+  if (tokenFile === undefined) return null;
+  let token: ReturnType<typeof readTokenFile> | undefined; // a pipe can be read only once
+  return () => (token ??= readTokenFile(tokenFile));
+}
+
+/** Updates the context that uses this node's files, or adds one. The context of another cluster is never replaced. */
+function saveAdministratorContext(
+  { cluster, isNewCluster, ...connection }: AdministratorAccess,
+  env: Environment,
+  logger: Logger,
+): void {
+  const { contexts } = readContexts(env);
+  let name = cluster;
+  for (let number = 2; contexts.has(name) && contexts.get(name)?.cert !== connection.cert; number++)
+    name = `${cluster}-${number}`;
+  const isCurrent = saveContext(env, name, { ...contexts.get(name), ...connection }, { use: isNewCluster });
+  if (!contexts.has(name)) logger.log("info", "administrator context saved", { context: name, current: isCurrent });
+}

@@ -1,0 +1,30 @@
+/** Implements `proa node reset-password`: leaves a request in the data directory and waits for the node to apply it. */
+import { existsSync, lchownSync, renameSync, rmSync, statSync, writeFileSync } from "node:fs";
+import { ProaError } from "../../../src/lib/errors.ts";
+import { waitUntil } from "../../../src/local/wait.ts";
+import { resetRequestPath } from "../../../src/server/root_reset.ts";
+import { digestOfPassword } from "../../../src/service/access/users.ts";
+import { explainingFileErrors } from "../../../src/storage/mod.ts";
+import { type Context, timeoutMsDefault } from "../../context.ts";
+import { newPassword } from "../../input/password.ts";
+import { dataOf, nodeOf } from "./verbs.ts";
+
+export async function resetPassword(options: { readonly data: string | undefined }, context: Context): Promise<void> {
+  const data = dataOf(options.data, context.env);
+  const { id } = nodeOf(data, context.runtime);
+  const digest = await digestOfPassword(await newPassword("root"));
+  const path = resetRequestPath(data);
+  explainingFileErrors(`write ${path}`, () => {
+    const temporary = `${path}.${process.pid}.tmp`;
+    writeFileSync(temporary, Buffer.from(digest).toString("base64"), { mode: 0o600, flag: "wx" });
+    const { uid, gid } = statSync(`${data}/node.json`); // written by the user that runs the node
+    if (process.getuid?.() === 0) lchownSync(temporary, uid, gid);
+    renameSync(temporary, path);
+  });
+  if (await waitUntil(performance.now() + (context.globals.timeoutMs ?? timeoutMsDefault), () => !existsSync(path)))
+    return context.output.confirmation({ user: "root", node_id: id }, "ok user root has a new password");
+  rmSync(path, { force: true });
+  throw new ProaError("OUTCOME_UNKNOWN", `Node ${id} did not confirm the new password in time`, {
+    hint: "the cluster needs a quorum: check the log of the node, then try again",
+  });
+}

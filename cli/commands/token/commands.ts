@@ -1,0 +1,48 @@
+/** `proa token`: the tokens with which new hosts join a cluster. */
+import { command, option, optionOr, required } from "../../parser/command.ts";
+import { pathText } from "../../parser/home_path.ts";
+import { text, timeToLive } from "../../parser/values.ts";
+
+const create = command({
+  path: ["token", "create"],
+  summary: "Create a join token and print it",
+  description:
+    "Any number of hosts can join with the token until it expires. A member has access to all data, so protect the token like the root password. " +
+    "Requires a cluster that was created with proa node start --init. For the access tokens of users, see proa auth token.",
+  args: {},
+  options: {
+    ttl: optionOr(
+      "duration",
+      (value) => (value === "0" ? 0 : timeToLive(value)),
+      "24h",
+      "how long the token is valid; 0 means no expiry",
+    ),
+    fromFile: option("file", pathText, "register the pre-shared token in this file; - is stdin"),
+  },
+  examples: [
+    { command: "proa token create --ttl 1h", does: "for proa node start --join HOST --token TOKEN" },
+    { command: "proa token create --from-file token.txt --ttl 0", does: "register a token of your own" },
+  ],
+  run: async ({ options }, context) => (await import("./verbs.ts")).create(options, context),
+});
+
+const ls = command({
+  path: ["token", "ls"],
+  summary: "List the ids and expiry times of join tokens",
+  args: {},
+  options: {},
+  examples: [{ command: "proa token ls", does: "the cluster does not store the tokens themselves" }],
+  run: async (_input, context) => (await import("./verbs.ts")).ls(context),
+});
+
+const revoke = command({
+  path: ["token", "revoke"],
+  summary: "Revoke a join token",
+  description: "Members that joined with the token stay in the cluster and can restart.",
+  args: { token: required(text, "the token, or its id from proa token ls") },
+  options: {},
+  examples: [{ command: "proa token revoke 3f9a1c07b2e4", does: "by its id" }],
+  run: async ({ args }, context) => (await import("./verbs.ts")).revoke(args, context),
+});
+
+export const tokenCommands = [create, ls, revoke];

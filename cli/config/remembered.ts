@@ -1,0 +1,59 @@
+/** `security.json` in a data directory: how the node was last secured, so that a restart never weakens it. */
+import { join, resolve } from "node:path";
+import { ProaError } from "../../src/lib/errors.ts";
+import { isRecord } from "../../src/lib/json.ts";
+import { readStateJson, writeStateFile } from "../../src/server/state_files.ts";
+import { type NodeSettingName, type NodeValues, settingOf } from "./node_settings.ts";
+import type { Sourced } from "./resolve.ts";
+
+/** A start inherits the settings of a group that it does not give, unless it defines the whole group anew. */
+const groups: readonly {
+  readonly names: readonly NodeSettingName[];
+  readonly replacedBy: readonly NodeSettingName[];
+}[] = [
+  { names: ["cert", "key", "ca", "tls", "clientCerts", "tlsSan", "certLifetime"], replacedBy: ["cert"] },
+  { names: ["clusterKeyFile"], replacedBy: [] },
+  { names: ["auditLog", "auditWrites"], replacedBy: ["auditLog"] },
+  { names: ["listen", "listenService", "allowedHosts", "transport"], replacedBy: ["servers", "advertise", "join"] },
+];
+
+const schema = {
+  safeParse: (json: unknown) => ({
+    data: isRecord(json) && json["format"] === 1 && isRecord(json["settings"]) ? json["settings"] : undefined,
+  }),
+};
+
+/** Adds the remembered settings to `settled`. Throws USAGE for a change that would open the peer port. */
+export function inheritSettings(data: string, settled: Map<NodeSettingName, Sourced>): void {
+  const source = pathIn(data);
+  const stored = settled.get("insecure")?.value === true ? null : readStateJson(source, schema);
+  if (stored === null) return;
+  const isGiven = (name: NodeSettingName): boolean => (settled.get(name)?.source ?? "default") !== "default";
+  for (const name of groups.flatMap(({ names, replacedBy }) => (replacedBy.some(isGiven) ? [] : names))) {
+    const { key, option } = settingOf(name);
+    const text = stored[key];
+    if (typeof text === "string" && !isGiven(name)) settled.set(name, { value: option.read([text]), source });
+  }
+  const hadPeerTls = "tls.cert" in stored && stored["transport.kind"] === "tcp";
+  if (hadPeerTls && settled.get("transport")?.value === "udp" && !settled.has("clusterKeyFile")) {
+    throw new ProaError("USAGE", "Cannot switch to UDP: TLS protected the peer port, and it does not cover UDP", {
+      hint: "add --cluster-key-file, or accept an open peer port with --insecure",
+    });
+  }
+}
+
+/** Requires the lock of the data directory. */
+export function rememberSettings(values: NodeValues): void {
+  const settings: Record<string, string> = {};
+  for (const name of groups.flatMap(({ names }) => names)) {
+    if (values[name] === undefined) continue;
+    const setting = settingOf(name);
+    const text = String(setting.toml(values[name]));
+    settings[setting.key] = setting.shape.kind === "path" ? resolve(text) : text;
+  }
+  writeStateFile(pathIn(values.data), `${JSON.stringify({ format: 1, settings }, null, 2)}\n`);
+}
+
+function pathIn(data: string): string {
+  return join(data, "security.json");
+}

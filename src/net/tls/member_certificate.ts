@@ -1,0 +1,33 @@
+/** The content of the certificates that a cluster's own CA issues to its members. */
+import type { ClientCertificate } from "../http/client_connection.ts";
+import type { Subject, Validity } from "./issue.ts";
+
+export const certificateLifetimeMsDefault = 365 * 86_400_000;
+/** Certificates are backdated, so that a host whose clock is behind accepts them. */
+const backdateMs = 3_600_000;
+/** User names cannot contain a colon, so a member's certificate never authenticates a user. */
+const namePrefix = "node:";
+
+export interface MemberName {
+  readonly id: number;
+  readonly clusterId: string;
+}
+
+/** The cluster id is included because a restored cluster keeps the CA and reuses node ids. */
+export function memberSubject({ id, clusterId }: MemberName, hosts: readonly string[]): Subject {
+  return {
+    commonName: `${namePrefix}${id}`,
+    organizations: [clusterId],
+    hosts: [...new Set([...hosts, "localhost", "127.0.0.1", "::1"])],
+  };
+}
+
+/** The member that a certificate was issued to; null for any other certificate. */
+export function memberNamedBy({ commonName, organizations, isServer }: ClientCertificate): MemberName | null {
+  if (!isServer || !commonName.startsWith(namePrefix)) return null;
+  return { id: Number(commonName.slice(namePrefix.length)), clusterId: organizations[0] ?? "" };
+}
+
+export function validFor(lifetimeMs: number): Validity {
+  return { from: new Date(Date.now() - backdateMs), until: new Date(Date.now() + lifetimeMs) };
+}

@@ -1,0 +1,105 @@
+/** The routes under `/v1/join`: joining a cluster, and managing join tokens. */
+import { z } from "zod";
+import { isSameSecret, parseJoinToken } from "../../../auth/join_token.ts";
+import { invalidRequest } from "../../../lib/errors.ts";
+import { isLoopbackName } from "../../../lib/hosts.ts";
+import { authorize } from "../../../service/call.ts";
+import { groupZero } from "../../../service/group.ts";
+import { admitHost, offerJoin } from "../../../service/join/admit.ts";
+import { joinTokenTtlMsDefault, type StoredToken } from "../../../service/join/join_records.ts";
+import { joinMembers, joinRequest } from "../../../service/join/messages.ts";
+import { createToken, listTokens, revokeToken } from "../../../service/join/tokens.ts";
+import { jsonOfBody } from "../../../service/request_bodies.ts";
+import type { Exchange, Handler } from "../request/exchange.ts";
+import { jsonResponse } from "../request/responses.ts";
+import { parseQuery } from "../request/target.ts";
+
+const ttlMsMax = 3650 * 86_400_000;
+/** Small, because `POST /v1/join` is read before the caller is authenticated. */
+const bytesMax = 16 * 1024;
+
+/** The body of `POST /v1/join/tokens`. */
+export const joinTokenBody = z.strictObject({
+  ttl_ms: z.int().min(0).max(ttlMsMax).optional(),
+  token: z.string().optional(),
+});
+
+export const joinTokenJson = z.strictObject({
+  id: z.string(),
+  expires_at: z.string().nullable(),
+  expired: z.boolean(),
+});
+
+export const getJoin: Handler = async (exchange) => {
+  parseQuery(exchange.target.query, []);
+  const offer = await offerJoin(exchange, exchange.request.headers.get("x-proa-token-id") ?? "");
+  return jsonResponse(exchange.context, { status: 200 }, offer);
+};
+
+export const postJoin: Handler = async (exchange) => {
+  const grant = await admitHost(exchange, await bodyOf(exchange, joinRequest, "join the cluster"));
+  return jsonResponse(exchange.context, { status: 200 }, grant);
+};
+
+/** A joining node is not a user. It may list the members if it has the credential that the peer port requires. */
+export const getJoinMembers: Handler = async (exchange) => {
+  const { context, request, target } = exchange;
+  parseQuery(target.query, []);
+  const status = context.node.status(groupZero);
+  if (!isPeer(exchange, status.transport.key) && request.client.certificate?.isServer !== true)
+    await authorize(exchange, "user");
+  return jsonResponse(context, { status: 200 }, joinMembers.parse(status));
+};
+
+/** Without a key or TLS, a cluster with users has its peer ports on loopback. */
+function isPeer({ context, request }: Exchange, keyFingerprint: string | null): boolean {
+  const shown = request.headers.get("x-proa-cluster-key");
+  if (shown === null) return false;
+  if (keyFingerprint !== null) return isSameSecret(shown, keyFingerprint);
+  return context.certificates().length === 0 && isLoopbackName(request.client.address.replace(/^::ffff:/, ""));
+}
+
+export const getJoinTokens: Handler = async (exchange) => {
+  parseQuery(exchange.target.query, []);
+  return jsonResponse(exchange.context, { status: 200 }, { tokens: (await listTokens(exchange)).map(tokenJson) });
+};
+
+export const postJoinTokens: Handler = async (exchange) => {
+  const body = await bodyOf(exchange, joinTokenBody, "create a join token");
+  const preShared = body.token === undefined ? null : parseJoinToken(body.token);
+  const token = await createToken(exchange, { ttlMs: body.ttl_ms ?? joinTokenTtlMsDefault, preShared });
+  return jsonResponse(exchange.context, { status: 200 }, { token: token.text, ...tokenJson(token) });
+};
+
+export function isJoinTokenPath(path: string): boolean {
+  return /^\/v1\/join\/tokens\/\w{1,12}$/.test(path);
+}
+
+export const deleteJoinToken: Handler = async (exchange) => {
+  parseQuery(exchange.target.query, []);
+  const id = exchange.target.path.slice("/v1/join/tokens/".length);
+  await revokeToken(exchange, id);
+  return jsonResponse(exchange.context, { status: 200 }, { revoked: id });
+};
+
+function tokenJson({ id, expiresAt }: StoredToken): z.infer<typeof joinTokenJson> {
+  if (expiresAt === null) return { id, expires_at: null, expired: false };
+  return { id, expires_at: new Date(expiresAt).toISOString(), expired: expiresAt <= Date.now() };
+}
+
+async function bodyOf<T>(
+  { context, request, target, deadline }: Exchange,
+  schema: z.ZodType<T>,
+  action: string,
+): Promise<T> {
+  parseQuery(target.query, []);
+  const about = { action, what: "the body" };
+  const parsed = schema.safeParse(
+    jsonOfBody(await context.bodies.receive(request, { ...about, bytesMax, deadline }), about),
+  );
+  if (parsed.success) return parsed.data;
+  throw invalidRequest(
+    action,
+    parsed.error.issues.map(({ path, message }) => `${path.join(".")}: ${message}`).join("; "),
+  );
+}

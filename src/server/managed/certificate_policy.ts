@@ -1,0 +1,41 @@
+/** Decides which valid certificates of the cluster's own CA a managed node accepts. The membership is the revocation list. */
+import type { ClientCertificate, ClientConnection } from "../../net/http/client_connection.ts";
+import { type MemberName, memberNamedBy } from "../../net/tls/member_certificate.ts";
+import type { Node } from "../../node/mod.ts";
+
+export class CertificatePolicy {
+  private removed: readonly number[] = [];
+
+  constructor(
+    private readonly clusterId: string,
+    private readonly node: () => Node,
+  ) {}
+
+  /** Why `certificate` is not accepted as member `id` on a peer connection; null if it is. */
+  peerProblem(certificate: ClientCertificate, id: number): string | null {
+    const member = memberNamedBy(certificate);
+    if (member?.id !== id) return `the certificate of ${certificate.commonName} was not issued to node ${id}`;
+    return this.memberProblem(member);
+  }
+
+  /** Why a client is rejected on the service port or the etcd port; null if it may go on to authenticate. */
+  clientProblem({ certificate, certificateProblem }: ClientConnection): string | null {
+    if (certificate !== null) {
+      const member = memberNamedBy(certificate);
+      return member === null ? null : this.memberProblem(member);
+    }
+    if (certificateProblem !== null) return certificateProblem;
+    // Also covers a node that has not yet applied the entry that enables users.
+    return this.node().rules(0).enabled
+      ? null
+      : "a client certificate is required while users are not enabled on this node";
+  }
+
+  private memberProblem({ id, clusterId }: MemberName): string | null {
+    if (clusterId !== this.clusterId) return `the certificate of node ${id} belongs to another cluster`;
+    // A removal that is not committed can still be undone, and the removed leader may be needed to commit it.
+    const { memberships, commitIndex } = this.node().inspect(0).log;
+    if (memberships.changedIndex <= commitIndex) this.removed = memberships.current.retired;
+    return this.removed.includes(id) ? `node ${id} was removed from the cluster, so its certificate is revoked` : null;
+  }
+}

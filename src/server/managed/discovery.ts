@@ -1,0 +1,112 @@
+/** The first contact between a host without data and another host. TLS cannot be verified yet, so the token is used. */
+import { randomBytes } from "node:crypto";
+import { createServer } from "node:https";
+import { fingerprintOf, isSameSecret, type JoinToken, proofOf } from "../../auth/join_token.ts";
+import { classifyFetchFailure } from "../../client/http/fetch_failure.ts";
+import { parseServerError } from "../../client/http/server_error.ts";
+import { ProaError } from "../../lib/errors.ts";
+import { isRecord, parseJson } from "../../lib/json.ts";
+import { portError } from "../../lib/listen_errors.ts";
+import type { HostPort } from "../../local/server_list.ts";
+import type { ClientMaterial } from "../../net/tls/credentials.ts";
+import { parseCertificate } from "../../net/tls/inspect.ts";
+import { fetchOnce } from "../../runtime/fetch_once.ts";
+import { type JoinOffer, joinOffer } from "../../service/join/messages.ts";
+import { newAuthority } from "./pki_directory.ts";
+
+export type Discovery =
+  /** A member of a cluster whose CA the token confirms. */
+  | { readonly kind: "cluster"; readonly offer: JoinOffer }
+  /** A host that has proved that it has no data either. */
+  | { readonly kind: "empty" }
+  /** Worth another attempt. */
+  | { readonly kind: "unavailable"; readonly reason: string }
+  | { readonly kind: "rejected"; readonly error: ProaError };
+
+const timeoutMs = 5000;
+const responseBytesMax = 64 * 1024;
+/** Nodes reject each other's forwarded requests beyond this difference. */
+const clockSkewMsMax = 5 * 60_000;
+
+/** Asks one host. Sends only the id of the token. */
+export async function discover(endpoint: string, token: JoinToken): Promise<Discovery> {
+  const nonce = randomBytes(16).toString("hex");
+  const headers = { "x-proa-token-id": token.id, "x-proa-nonce": nonce, "x-proa-timeout-ms": String(timeoutMs / 2) };
+  const tls: ClientMaterial & { rejectUnauthorized: false } = { rejectUnauthorized: false };
+  const get = (material: ClientMaterial | null): Promise<Response> =>
+    fetchOnce(`http://${endpoint}/v1/join`, {
+      method: "GET",
+      headers,
+      tls: material,
+      signal: AbortSignal.timeout(timeoutMs),
+    });
+  let status: number, body: Uint8Array;
+  try {
+    const response = await get(tls);
+    if (Number(response.headers.get("content-length") ?? Infinity) > responseBytesMax) {
+      await response.body?.cancel();
+      return { kind: "unavailable", reason: "not a proa node" };
+    }
+    [status, body] = [response.status, new Uint8Array(await response.arrayBuffer())];
+  } catch (error) {
+    const plain = await get(null).catch(() => null);
+    await plain?.body?.cancel();
+    if (plain?.headers.has("x-proa-node") === true && !plain.headers.has("x-proa-tls"))
+      return rejected(`${endpoint} does not use TLS, so its cluster has no join tokens`, "start that node with --init");
+    return { kind: "unavailable", reason: classifyFetchFailure(error).reason };
+  }
+  const json = parseJson(body);
+  if (isRecord(json) && typeof json["empty"] === "string") {
+    if (isSameSecret(json["empty"], emptinessProof(token, endpoint, nonce))) return { kind: "empty" };
+    return { kind: "unavailable", reason: "it waits with a different token, or advertises a different address" };
+  }
+  const { data: offer } = joinOffer.safeParse(json);
+  if (offer !== undefined) return verify(endpoint, offer, token);
+  const error = parseServerError(body, status);
+  if (error !== null && status < 500 && error.exit !== 3) return { kind: "rejected", error };
+  return { kind: "unavailable", reason: error?.message ?? "not a proa node" };
+}
+
+function verify(endpoint: string, offer: JoinOffer, token: JoinToken): Discovery {
+  // Only the first certificate is pinned, so anything after it must not become trusted.
+  const ca = parseCertificate(offer.ca, `the CA of ${endpoint}`).toString();
+  const hint = "check the address in --join, or create a token in that cluster: proa token create";
+  if (token.caFingerprint !== null && token.caFingerprint !== fingerprintOf(ca))
+    return rejected(`The CA of ${endpoint} is not the CA that the join token pins; the token was not sent`, hint);
+  if (token.caFingerprint === null && !isSameSecret(offer.proof ?? "", proofOf(token, offer.ca)))
+    return rejected(`${endpoint} does not know this join token: it is wrong, revoked or for another cluster`, hint);
+  const skewMs = Date.now() - offer.time_ms;
+  if (Math.abs(skewMs) > clockSkewMsMax) {
+    const difference = `${Math.round(Math.abs(skewMs) / 60_000)} minutes ${skewMs > 0 ? "ahead of" : "behind"}`;
+    return { kind: "unavailable", reason: `the clock of this host is ${difference} the cluster's clock` };
+  }
+  return { kind: "cluster", offer: { ...offer, ca } };
+}
+
+function rejected(message: string, hint: string): Discovery {
+  return { kind: "rejected", error: new ProaError("TLS_FAILED", message, { hint }) };
+}
+
+/** The endpoint and the nonce keep an answer from being replayed for another host or at a later time. */
+function emptinessProof(token: JoinToken, endpoint: string, nonce: string): string {
+  return proofOf(token, `empty ${endpoint.toLowerCase()} ${nonce}`);
+}
+
+/** Answers on the service port that this host has no data, and passes liveness probes. Returns a stop function. */
+export async function announceEmpty(
+  listen: HostPort,
+  advertised: string,
+  token: JoinToken,
+): Promise<() => Promise<void>> {
+  const server = createServer(await newAuthority("a proa node that waits to join"), ({ url, headers }, response) => {
+    const body = JSON.stringify({ empty: emptinessProof(token, advertised, String(headers["x-proa-nonce"])) });
+    response.writeHead(url === "/livez" ? 200 : 503, { connection: "close", "content-length": body.length }).end(body);
+  });
+  await new Promise<void>((resolve, reject: (error: unknown) => void) => {
+    server.on("error", (error) => reject(portError(error, { hostname: listen.host, port: listen.port })));
+    server.listen(listen.port, listen.host, resolve);
+  });
+  return async () => {
+    await new Promise((resolve) => server.close(resolve).closeAllConnections());
+  };
+}

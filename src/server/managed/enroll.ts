@@ -1,0 +1,160 @@
+/** The first start of a managed node: joins a cluster with a token, or decides that this host creates the cluster. */
+import { randomBytes } from "node:crypto";
+import { createServer } from "node:net";
+import { hostname } from "node:os";
+import type { JoinToken } from "../../auth/join_token.ts";
+import { exchange } from "../../client/http/exchange.ts";
+import { parseServerError } from "../../client/http/server_error.ts";
+import { assert } from "../../lib/assert.ts";
+import { Disposals } from "../../lib/disposals.ts";
+import { ProaError } from "../../lib/errors.ts";
+import { parseJson } from "../../lib/json.ts";
+import { portError } from "../../lib/listen_errors.ts";
+import type { Logger } from "../../lib/logger.ts";
+import { sleep } from "../../lib/sleep.ts";
+import { listenAt } from "../../local/listen_address.ts";
+import { defaultPeerPort, formatHostPort, type HostPort, servicePortOffset } from "../../local/server_list.ts";
+import { newPrivateKey, publicKeyOf } from "../../net/tls/keys.ts";
+import { type JoinGrant, joinGrant, type JoinOffer, type JoinRequest } from "../../service/join/messages.ts";
+import { readClusterKey } from "../../transport/mod.ts";
+import { addressesOf } from "../addresses.ts";
+import type { NodeSettings } from "../settings.ts";
+import { announceEmpty, discover } from "./discovery.ts";
+import { listenAddresses, type ManagedOptions } from "./options.ts";
+import { newAuthority, type PkiDirectory } from "./pki_directory.ts";
+
+/** The content of the node's `pki` directory. */
+type Enrollment = Parameters<PkiDirectory["create"]>;
+
+const retryMs = 500;
+const joinTimeoutMs = 30_000;
+
+/** Writes nothing. Waits for as long as the cluster is unavailable, and throws if the cluster rejects the host. */
+export async function enroll(settings: NodeSettings, options: ManagedOptions, logger: Logger): Promise<Enrollment> {
+  const { init, join, advertise } = options;
+  const token = options.token?.() ?? null;
+  if (init && advertise === null)
+    throw usage("--init requires --advertise", "add the name or address by which other hosts reach this host");
+  if (init && typeof token?.caFingerprint === "string")
+    throw usage("This join token belongs to an existing cluster", "leave out --init to join that cluster");
+  if (!init && join.length === 0)
+    throw usage("A join token requires --join or --init", "add --join with the address of a member");
+  if (join.length > 0 && token === null)
+    throw usage("--init with --join requires a pre-shared token", "add --token-file");
+
+  const addresses = advertise ?? defaultAddresses(settings);
+  const listen = listenAddresses(settings, advertise);
+  const serviceHere = listenAt({ host: "", port: addresses.service.port }, listen.service);
+  await checkPort(listenAt({ host: "", port: addresses.replicate.port }, listen.replicate));
+  await checkPort(serviceHere);
+  if (token === null || join.length === 0) return newCluster(settings, options);
+
+  const self = advertise === null ? "" : formatHostPort(advertise.service).toLowerCase();
+  await using waiting = new Disposals();
+  if (init) waiting.defer(await announceEmpty(serviceHere, self, token));
+  const key = newPrivateKey();
+  const { kind: transport, clusterKeyFile } = settings.transport;
+  const request = {
+    ...addresses,
+    token: token.text,
+    public_key: publicKeyOf(key),
+    hostname: hostname(),
+    transport,
+    cluster_key: clusterKeyFile === null ? null : readClusterKey(clusterKeyFile).fingerprint,
+  };
+  const others = join.filter((endpoint) => endpoint !== self);
+  const mayCreate = init && join[0] === self;
+  if (others.length === 0 && !mayCreate) throw usage("--join lists only this host", "list another member");
+  const joined = await joinCluster({ others, mayCreate, token, request }, logger);
+  if (joined === null) return newCluster(settings, options);
+
+  const { id, cluster, cluster_id: clusterId, servers, certificate, replaces, ca } = joined;
+  const own = servers.find((server) => server.id === id);
+  assert(own !== undefined, "the leader did not list the new member");
+  logger.log("info", `joined cluster ${cluster} as node ${id}`, {
+    address: own.replicate,
+    ...(replaces !== null && { replaces }),
+  });
+  const member = { cluster, clusterId, self: own, seeds: servers, isLearner: options.learner };
+  return [member, { "ca.crt": ca, "node.crt": certificate, "node.key": key }];
+}
+
+interface JoinPlan {
+  readonly others: readonly string[];
+  readonly mayCreate: boolean;
+  readonly token: JoinToken;
+  readonly request: JoinRequest;
+}
+
+/**
+ * Returns null if this host is to create the cluster. That requires every other host to prove that it has no data:
+ * a host that does not answer may be a member of an existing cluster.
+ */
+async function joinCluster(
+  { others, mayCreate, token, request }: JoinPlan,
+  logger: Logger,
+): Promise<(JoinGrant & { readonly ca: string }) | null> {
+  for (let reported = ""; ; await sleep(retryMs)) {
+    const found = await Promise.all(others.map((endpoint) => discover(endpoint, token)));
+    if (mayCreate && found.every(({ kind }) => kind === "empty")) return null;
+    const offer = found.find((host) => host.kind === "cluster")?.offer;
+    const rejection = found.find((host) => host.kind === "rejected");
+    let reason = found.map((host, at) => `${others[at]}: ${"reason" in host ? host.reason : "no data yet"}`).join("; ");
+    if (offer !== undefined) {
+      const result = await requestAdmission(offer, request);
+      if (typeof result !== "string") return { ...result, ca: offer.ca };
+      reason = result;
+    } else if (rejection !== undefined) throw rejection.error;
+    if (reason !== reported) logger.log("warn", "waiting to join the cluster", { reason });
+    reported = reason;
+  }
+}
+
+/** Sends the token over TLS that is verified against the confirmed CA. Returns the reason for a temporary failure. */
+async function requestAdmission({ ca, leader }: JoinOffer, request: JoinRequest): Promise<JoinGrant | string> {
+  const headers = { "content-type": "application/json", "x-proa-timeout-ms": String(joinTimeoutMs) };
+  const result = await exchange(
+    leader,
+    { method: "POST", path: "/v1/join", headers, body: JSON.stringify(request) },
+    { beginWithinMs: 2 * joinTimeoutMs, endWithinMs: 2 * joinTimeoutMs },
+    { materialFor: () => ({ ca }), explain: () => Promise.resolve(null) },
+  );
+  if (result.kind === "failed") return `${leader}: ${result.reason}`;
+  const { body, status } = result.answer;
+  const error = parseServerError(body, status);
+  if (error === null) return joinGrant.safeParse(parseJson(body)).data ?? `${leader}: unexpected response ${status}`;
+  if (error.exit === 3 || error.code === "OUTCOME_UNKNOWN") return error.message;
+  throw error;
+}
+
+async function newCluster({ cluster }: NodeSettings, { advertise }: ManagedOptions): Promise<Enrollment> {
+  assert(advertise !== null, "a cluster is created without an advertised address");
+  const { cert, key } = await newAuthority(cluster);
+  const self = addressesOf({ id: 1, ...advertise });
+  const clusterId = randomBytes(16).toString("hex");
+  return [
+    { cluster, clusterId, self, seeds: [], isLearner: false },
+    { "ca.crt": cert, "ca.key": key },
+  ];
+}
+
+function defaultAddresses({ listen }: NodeSettings): Pick<JoinRequest, "replicate" | "service"> {
+  const port = listen?.replicate?.port ?? defaultPeerPort;
+  return {
+    replicate: { host: null, port },
+    service: { host: null, port: listen?.service?.port ?? port + servicePortOffset },
+  };
+}
+
+/** A host that cannot open its ports must find out before the cluster adds it. */
+function checkPort({ host, port }: HostPort): Promise<void> {
+  return new Promise((resolve, reject: (error: unknown) => void) => {
+    const server = createServer((socket) => socket.destroy());
+    server.on("error", (error) => reject(portError(error, { hostname: host, port })));
+    server.listen({ host, port, exclusive: true }, () => server.close(() => resolve()));
+  });
+}
+
+function usage(message: string, hint: string): ProaError {
+  return new ProaError("USAGE", message, { hint });
+}

@@ -1,0 +1,224 @@
+/** Starts a node as a managed node if its flags or its data directory call for that, and as configured otherwise. */
+import type { JoinToken } from "../../auth/join_token.ts";
+import { assert } from "../../lib/assert.ts";
+import type { Disposals } from "../../lib/disposals.ts";
+import { ProaError } from "../../lib/errors.ts";
+import type { Node } from "../../node/mod.ts";
+import { authorityIn, initializedRecord } from "../../service/join/join_records.ts";
+import {
+  checkNewDirectory,
+  createDirectory,
+  explainingFileErrors,
+  hasIdentity,
+  lockDirectory,
+  readIdentity,
+} from "../../storage/mod.ts";
+import { addressesOf, parseAddress, selfOf } from "../addresses.ts";
+import { startTask } from "../background_task.ts";
+import type { NodeSettings, Surroundings } from "../settings.ts";
+import { startNode } from "../start_node.ts";
+import { CertificatePolicy } from "./certificate_policy.ts";
+import { initializeCluster, waitUntilLeading } from "./initialize.ts";
+import { listenAddresses, type ManagedOptions } from "./options.ts";
+import { type Member, newAuthority, PkiDirectory } from "./pki_directory.ts";
+import { Upkeep } from "./upkeep.ts";
+
+/** Aborts a start after new certificates were written, because TLS is set up before the node's data is loaded. */
+class StartAgain extends Error {}
+
+/** The member that a data directory belongs to; null unless it is the directory of a managed node. */
+export function managedMember(data: string): Member | null {
+  const [member, identity] = [new PkiDirectory(data).readMember(), readIdentity(data)];
+  if (member === null || identity === null) return member;
+  return member.clusterId === identity.clusterId ? { ...member, self: { ...member.self, id: identity.nodeId } } : null;
+}
+
+/** Like {@link startNode}. The id, the cluster name and TLS come from the data directory if the node is managed. */
+export async function provisionAndStart(
+  settings: NodeSettings,
+  options: ManagedOptions,
+  around: Surroundings,
+): Promise<Disposals> {
+  const { data } = settings;
+  const isNew = (): boolean => !hasIdentity(data) && managedMember(data) === null;
+  const isRequested = options.init || (isNew() && options.token !== null);
+  if (isRequested || managedMember(data) !== null) refuseConflicts(settings);
+  if (isRequested && isNew()) {
+    checkNewDirectory(data);
+    new PkiDirectory(data).refuseForeignFiles();
+    const { enroll } = await import("./enroll.ts");
+    const enrollment = await enroll(settings, options, around.logger);
+    await whileLocked(data, around, () => {
+      if (isNew()) new PkiDirectory(data).create(...enrollment);
+    });
+  }
+  const member = managedMember(data);
+  try {
+    return await (member === null
+      ? startUnmanaged(settings, options, around)
+      : startMember(member, settings, options, around));
+  } catch (error) {
+    if (!(error instanceof StartAgain)) throw error;
+    return provisionAndStart(settings, { ...options, newCa: false }, around);
+  }
+}
+
+function startUnmanaged(given: NodeSettings, options: ManagedOptions, around: Surroundings): Promise<Disposals> {
+  const settings = {
+    ...given,
+    ...(options.advertise !== null && { advertised: { id: given.id, ...options.advertise } }),
+  };
+  const beforeListening = async (node: Node): Promise<void> => {
+    refuseMove(node, settings);
+    const isRestored = authorityIn(node.records) !== null && (settings.tls ?? null) === null && !options.insecure;
+    if (options.init || isRestored) await createPki(node, settings, options);
+    if (options.token !== null) {
+      throw new ProaError(
+        "DATA_FOREIGN",
+        `Cannot join with a token: ${settings.data} holds the data of another cluster`,
+        {
+          hint: "join with an empty --data directory",
+        },
+      );
+    }
+    await around.beforeListening?.(node);
+  };
+  return startNode(settings, { ...around, beforeListening });
+}
+
+/** Gives a CA to a node that has data already: the CA in its data, as after a restore, or a new one. */
+async function createPki(node: Node, settings: NodeSettings, options: ManagedOptions): Promise<never> {
+  if (isAlone(node)) await waitUntilLeading(node);
+  const stored = options.newCa ? null : authorityIn(node.records);
+  if (stored === null && !isAlone(node)) {
+    throw new ProaError("USAGE", "Cannot create a CA: the cluster has more than one member", {
+      hint: "restore a backup to one node and use --init there, or configure TLS by hand: see docs/operating/tls.md",
+    });
+  }
+  const { cluster, cluster_id: clusterId } = node.status(0);
+  const { cert, key } = stored ?? (await newAuthority(cluster));
+  const member = { cluster, clusterId, self: addressesOf(selfOf(node, settings)), seeds: [], isLearner: false };
+  new PkiDirectory(settings.data).create(member, { "ca.crt": cert, "ca.key": key });
+  throw new StartAgain();
+}
+
+async function startMember(
+  stored: Member,
+  given: NodeSettings,
+  options: ManagedOptions,
+  around: Surroundings,
+): Promise<Disposals> {
+  const pki = new PkiDirectory(given.data);
+  const settings = memberSettings(stored, given, options);
+  const member = { ...stored, self: addressesOf(settings.advertised) };
+  const upkeep = new Upkeep(pki, member, options, around.logger);
+  await whileLocked(given.data, around, () => upkeep.renewCertificates()).catch((error: unknown) => {
+    // On a full disk the present certificate may still be valid. The renewal task tries again.
+    if (!(error instanceof ProaError && error.code === "DISK_FAILED" && pki.has("node.crt"))) throw error;
+  });
+  let token: JoinToken | null = null;
+  return startNode(settings, {
+    ...around,
+    certificatePolicy: (node) => new CertificatePolicy(member.clusterId, node),
+    async beforeListening(node) {
+      if (member.self.replicate !== stored.self.replicate || member.self.service !== stored.self.service)
+        refuseMove(node, settings);
+      if (options.newCa) await createPki(node, settings, options);
+      pki.writeMember(member);
+      if (isAlone(node)) token = await initializeIfNeeded(node, pki, options);
+      upkeep.announceAdministrator(node, token !== null);
+      await around.beforeListening?.(node);
+    },
+    onServing(node, serving) {
+      const { context, running } = serving;
+      for (const task of [upkeep.joinTask(), upkeep.renewalTask()])
+        running.defer(startTask(task, context, around.logger));
+      running.defer(node.onChange(() => upkeep.announceAdministrator(node)));
+      if (token !== null) options.onInitialized(token, member.self.service);
+      around.onServing?.(node, serving);
+    },
+  });
+}
+
+function memberSettings(
+  { cluster, clusterId, self, seeds }: Member,
+  given: NodeSettings,
+  options: ManagedOptions,
+): NodeSettings & Required<Pick<NodeSettings, "advertised">> {
+  const { id } = self;
+  const pki = new PkiDirectory(given.data);
+  const hasStarted = hasIdentity(given.data);
+  const listed = hasStarted ? given.servers : [];
+  const advertised = { ...(options.advertise ?? listed.find((server) => server.id === id) ?? parseAddress(self)), id };
+  const files = { ca: pki.path("ca.crt"), cert: pki.path("node.crt"), key: pki.path("node.key") };
+  return {
+    ...given,
+    ...(!hasStarted && { id, cluster }),
+    clusterId,
+    advertised,
+    servers: hasStarted || seeds.length > 0 ? listed : [advertised],
+    join: seeds.length === 0 ? null : { clusterId, servers: seeds },
+    listen: listenAddresses(given, advertised),
+    tls: { ...files, mode: "required", clientCertificates: options.clientCertificates },
+  };
+}
+
+/** Also completes an `--init` that was interrupted after the CA was written to disk. */
+async function initializeIfNeeded(node: Node, pki: PkiDirectory, options: ManagedOptions): Promise<JoinToken | null> {
+  await waitUntilLeading(node);
+  const stored = authorityIn(node.records);
+  const authority = pki.authority() ?? stored;
+  assert(authority !== null, "the only member of a cluster has no CA key");
+  const isRestored = node.records.get(initializedRecord)?.value !== node.status(0).cluster_id;
+  if (stored?.key === authority.key && !(options.init && isRestored)) return null;
+  return initializeCluster(node, authority, options.token?.() ?? null);
+}
+
+function isAlone(node: Node): boolean {
+  const { voters, outgoing, learners } = node.status(0).members;
+  return [...voters, ...outgoing, ...learners].join() === String(node.id);
+}
+
+function refuseConflicts({ tls = null, transport }: NodeSettings): void {
+  if (tls !== null) {
+    throw new ProaError(
+      "USAGE",
+      "Cannot use --cert: with --init or a join token, the cluster issues the certificates",
+      {
+        hint: "remove --cert and PROA_CERT; if the data directory remembers a certificate, add --insecure once",
+      },
+    );
+  }
+  if (transport.kind === "udp" && transport.clusterKeyFile === null) {
+    throw new ProaError("USAGE", "--transport udp requires --cluster-key-file here, because TLS does not protect UDP");
+  }
+}
+
+/** The other members would not learn a new address from `--advertise`. */
+function refuseMove(node: Node, { advertised, servers }: NodeSettings): void {
+  const known = node.inspect(0).log.memberships.current.servers.find(({ id }) => id === node.id);
+  if (advertised === undefined || known === undefined || isAlone(node) || servers.length > 1) return;
+  const { replicate, service } = addressesOf(advertised);
+  if (replicate === known.replicate && service === known.service) return;
+  throw new ProaError(
+    "USAGE",
+    `Cannot advertise ${replicate}: the cluster knows node ${node.id} as ${known.replicate}`,
+    {
+      hint: `to move the node, run proa cluster remove ${node.id}, then join again with an empty data directory`,
+    },
+  );
+}
+
+async function whileLocked(
+  directory: string,
+  { runtime }: Surroundings,
+  work: () => void | Promise<void>,
+): Promise<void> {
+  explainingFileErrors(`create ${directory}`, () => createDirectory(directory));
+  const lock = lockDirectory({ runtime, directory });
+  try {
+    await work();
+  } finally {
+    lock.release();
+  }
+}

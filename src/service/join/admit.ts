@@ -1,0 +1,124 @@
+/** The cluster's side of joining with a token: offers the CA certificate, then assigns an id and signs the host's key. */
+import { lookup } from "node:dns/promises";
+import { parseJoinToken, proofOf } from "../../auth/join_token.ts";
+import { invalidRequest, ProaError } from "../../lib/errors.ts";
+import { sleep } from "../../lib/sleep.ts";
+import { publicKeyOf } from "../../net/tls/keys.ts";
+import { certificateLifetimeMsDefault, memberSubject, validFor } from "../../net/tls/member_certificate.ts";
+import type { NodeService } from "../../node/mod.ts";
+import { ownCaller } from "../access/access.ts";
+import { auditChange } from "../access/audit.ts";
+import type { Call } from "../call.ts";
+import { changeMembers } from "../cluster/members.ts";
+import { newestRecords } from "../cluster/records.ts";
+import { groupZero } from "../group.ts";
+import { requireLeader } from "../operation.ts";
+import { replacementRecordPrefix, requireAuthority, tokensIn } from "./join_records.ts";
+import type { JoinGrant, JoinOffer, JoinRequest } from "./messages.ts";
+import { removeFormerMember } from "./replacement.ts";
+import { checkToken } from "./tokens.ts";
+
+const action = "join the cluster";
+const lookupTimeoutMs = 2000;
+/** The nodes that are admitting a host. Joins run one at a time, so that two hosts never get the same id. */
+const admitting = new WeakSet<NodeService>();
+
+/** Tells any caller the CA certificate and the address of the leader. */
+export async function offerJoin(call: Call, tokenId: string): Promise<JoinOffer> {
+  const records = await newestRecords(call);
+  const { cert: ca } = requireAuthority(records);
+  const { cluster_id: clusterId, servers, leader } = call.context.node.status(groupZero);
+  const token = tokensIn(records, clusterId).find(({ id }) => id === tokenId);
+  const address = servers.find(({ id }) => id === leader)?.service;
+  if (address === undefined) throw new ProaError("NO_LEADER", `Cannot ${action}: it has no leader`);
+  return { ca, proof: token === undefined ? null : proofOf(token, ca), leader: address, time_ms: Date.now() };
+}
+
+/**
+ * Adds the host as a learner, on the leader. A repeated request is safe: it replaces the learner of the earlier
+ * request, which never started.
+ */
+export async function admitHost(call: Call, request: JoinRequest): Promise<JoinGrant> {
+  const { node, access } = call.context;
+  const token = parseJoinToken(request.token);
+  await checkToken(call, token);
+  requireLeader(call);
+  checkRequest(node, request);
+  if (admitting.has(node)) throw new ProaError("MEMBERSHIP_BUSY", `Cannot ${action} yet: another host is joining`);
+  admitting.add(node);
+  try {
+    const grant = await addLearner(call, request);
+    auditChange(access.audit, call.caller, {
+      event: "join",
+      token_id: token.id,
+      id: grant.id,
+      replaces: grant.replaces,
+    });
+    return grant;
+  } finally {
+    admitting.delete(node);
+  }
+}
+
+function checkRequest(node: NodeService, request: JoinRequest): void {
+  const { kind, key } = node.status(groupZero).transport;
+  if (request.transport !== kind) throw invalidRequest(action, `it uses ${kind}`, `add --transport ${kind}`);
+  if (request.cluster_key !== key)
+    throw invalidRequest(action, "the cluster keys differ", "use the same --cluster-key-file on all nodes, or none");
+  if (request.replicate.port === request.service.port) throw invalidRequest(action, "the two ports must differ");
+  try {
+    publicKeyOf(request.public_key);
+  } catch {
+    throw invalidRequest(action, "public_key is not a public key in PEM format");
+  }
+}
+
+async function addLearner(call: Call, request: JoinRequest): Promise<JoinGrant> {
+  const { node } = call.context;
+  const own = { ...call, caller: ownCaller };
+  const peerHost = request.replicate.host ?? (await hostOfCaller(call, request.hostname));
+  const serviceHost = request.service.host ?? peerHost;
+  const addresses = {
+    replicate: addressOf(peerHost, request.replicate.port),
+    service: addressOf(serviceHost, request.service.port),
+  };
+  const replaces = await removeFormerMember(own, addresses);
+
+  const { cluster, cluster_id: clusterId, members } = node.status(groupZero);
+  const id = 1 + Math.max(...members.voters, ...members.outgoing, ...members.learners, ...members.retired);
+  const { signPublicKey } = await import("../../net/tls/issue.ts");
+  const certificate = await signPublicKey(requireAuthority(node.records), publicKeyOf(request.public_key), {
+    kind: "node",
+    subject: memberSubject({ id, clusterId }, [peerHost, serviceHost]),
+    validity: validFor(certificateLifetimeMsDefault),
+  });
+  const server = { id, ...addresses };
+  await changeMembers(own, { request: { kind: "add", server }, plan: false });
+  const servers = [...node.servers.filter((other) => other.id !== id), server];
+  return { id, cluster, cluster_id: clusterId, servers, certificate, replaces };
+}
+
+/**
+ * The host to advertise for a caller without `--advertise`: the first of the members' hosts and its own host name that
+ * resolves to its source address, or else that address. Members come first, so that a wiped host finds its former self.
+ */
+async function hostOfCaller({ context: { node }, caller }: Call, hostname: string): Promise<string> {
+  const source = caller.from.replace(/^::ffff:/, "");
+  const replaced = node.records
+    .list(replacementRecordPrefix)
+    .map(({ name }) => name.slice(replacementRecordPrefix.length));
+  const known = [...node.servers.map(({ service }) => service), ...replaced];
+  const names = [
+    ...known.map((address) => address.replace(/^\[|\]?:\d+$/g, "")),
+    ...(/^[\w.-]+$/.test(hostname) ? [hostname] : []),
+  ];
+  const timeout = sleep(lookupTimeoutMs).then(() => []);
+  const found = await Promise.all(
+    names.map((name) => Promise.race([lookup(name, { all: true }).catch(() => []), timeout])),
+  );
+  return names.find((_, index) => found[index]?.some(({ address }) => address === source)) ?? source;
+}
+
+function addressOf(host: string, port: number): string {
+  return `${host.includes(":") ? `[${host}]` : host}:${port}`.toLowerCase();
+}

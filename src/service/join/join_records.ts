@@ -1,0 +1,54 @@
+/** The cluster records of a cluster that has its own CA: the CA, join tokens and unfinished replacements. */
+import type { JoinToken } from "../../auth/join_token.ts";
+import { invalidRequest } from "../../lib/errors.ts";
+import type { KeyPair } from "../../net/tls/issue.ts";
+import type { NodeService } from "../../node/mod.ts";
+import type { RecordChange } from "../../wire/mod.ts";
+
+type Records = NodeService["records"];
+
+export const caRecord = "join/ca";
+/** Holds the id of the cluster that `--init` has set up. A restored cluster has a different id. */
+export const initializedRecord = "join/initialized";
+export const tokenRecordPrefix = "join/token/";
+/** Followed by a service address. Holds the ids of the spaces that listed the former member there as a voter. */
+export const replacementRecordPrefix = "join/replacing/";
+
+export const joinTokenTtlMsDefault = 24 * 3_600_000;
+
+export interface StoredToken extends Pick<JoinToken, "id" | "verifier"> {
+  /** A token is valid only in the cluster that issued it: a restore must not bring back a revoked token. */
+  readonly clusterId: string;
+  /** Milliseconds since 1970; null if the token does not expire. */
+  readonly expiresAt: number | null;
+}
+
+/** The cluster's CA; null if the cluster was not created with `--init`. */
+export function authorityIn(records: Records): KeyPair | null {
+  const record = records.get(caRecord);
+  return record === null ? null : (JSON.parse(record.value) as KeyPair);
+}
+
+/** Throws INVALID_REQUEST if the cluster has no CA. */
+export function requireAuthority(records: Records): KeyPair {
+  const authority = authorityIn(records);
+  if (authority !== null) return authority;
+  const hint = "add members with proa cluster add, and start them with --id and --join";
+  throw invalidRequest("use join tokens", "this cluster was not created with proa node start --init", hint);
+}
+
+/** The tokens of the cluster, including expired tokens. */
+export function tokensIn(records: Records, clusterId: string): readonly StoredToken[] {
+  const all = records.list(tokenRecordPrefix).map(({ value }) => JSON.parse(value) as StoredToken);
+  return all.filter((token) => token.clusterId === clusterId);
+}
+
+export function tokenChange({ id, verifier, clusterId, expiresAt }: StoredToken): RecordChange {
+  return { name: tokenRecordPrefix + id, value: JSON.stringify({ id, verifier, clusterId, expiresAt }) };
+}
+
+/** The spaces whose voter lists the new member at `service` has to be added to; null if it replaces no member. */
+export function inheritedSpaces(records: Records, service: string): readonly number[] | null {
+  const record = records.get(replacementRecordPrefix + service);
+  return record === null ? null : (JSON.parse(record.value) as number[]);
+}

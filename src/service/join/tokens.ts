@@ -1,0 +1,70 @@
+/** Creates, lists, revokes and checks join tokens. */
+import { isSameSecret, type JoinToken, newJoinToken } from "../../auth/join_token.ts";
+import { ProaError } from "../../lib/errors.ts";
+import { type Call, deny } from "../call.ts";
+import { changeRecords, newestRecords } from "../cluster/records.ts";
+import { groupZero } from "../group.ts";
+import { operation } from "../operation.ts";
+import { requireAuthority, type StoredToken, tokenChange, tokenRecordPrefix, tokensIn } from "./join_records.ts";
+
+/** An expired token is kept for this long, so that a late host is told "expired" instead of "unknown". */
+const retentionMs = 7 * 86_400_000;
+
+export const listTokens = operation({ action: "list join tokens", need: "root", run: newestTokens });
+
+/** Issues a token, or registers `preShared`. A `ttlMs` of 0 means that the token does not expire. */
+export async function createToken(
+  call: Call,
+  { ttlMs, preShared }: { readonly ttlMs: number; readonly preShared: JoinToken | null },
+): Promise<JoinToken & StoredToken> {
+  const { cert } = requireAuthority(await newestRecords(call));
+  const expiresAt = ttlMs === 0 ? null : Date.now() + ttlMs;
+  const token = { ...(preShared ?? newJoinToken(cert)), expiresAt, clusterId: clusterIdOf(call) };
+  await storeToken(call, token);
+  return token;
+}
+
+const storeToken = operation<StoredToken>({
+  action: "create a join token",
+  need: "root",
+  audit: ({ id }) => ({ event: "join_token", change: "create", token_id: id }),
+  async run(call, token) {
+    const old = (await newestTokens(call)).filter(
+      ({ expiresAt }) => (expiresAt ?? Infinity) < Date.now() - retentionMs,
+    );
+    await changeRecords(call, [
+      ...old.map(({ id }) => ({ name: tokenRecordPrefix + id, value: null })),
+      tokenChange(token),
+    ]);
+  },
+});
+
+/** Takes the id of a token. Members that joined with the token are not affected. */
+export const revokeToken = operation<string>({
+  action: "revoke the join token",
+  need: "root",
+  audit: (id) => ({ event: "join_token", change: "revoke", token_id: id }),
+  async run(call, id) {
+    if (!(await newestTokens(call)).some((token) => token.id === id))
+      throw new ProaError("NOT_FOUND", `There is no join token with the id ${id}`, { hint: "proa token ls" });
+    await changeRecords(call, [{ name: tokenRecordPrefix + id, value: null }]);
+  },
+});
+
+/** Throws UNAUTHORIZED unless `token` is valid now. */
+export async function checkToken(call: Call, token: JoinToken): Promise<void> {
+  const stored = (await newestTokens(call)).find(({ verifier }) => isSameSecret(verifier, token.verifier));
+  const reject = (message: string): ProaError =>
+    deny(call, new ProaError("UNAUTHORIZED", message, { hint: "create a new token on a member: proa token create" }));
+  if (stored === undefined) throw reject("The cluster does not know this join token: it is wrong or was revoked");
+  if (stored.expiresAt !== null && stored.expiresAt <= Date.now())
+    throw reject(`The join token expired at ${new Date(stored.expiresAt).toISOString()}`);
+}
+
+async function newestTokens(call: Call): Promise<readonly StoredToken[]> {
+  return tokensIn(await newestRecords(call), clusterIdOf(call));
+}
+
+function clusterIdOf({ context }: Call): string {
+  return context.node.status(groupZero).cluster_id;
+}

@@ -1,0 +1,85 @@
+/** A machine as an operator sees it: a home directory, a shell with `proa`, and at most one running node. */
+import { expect } from "bun:test";
+import { type ChildProcess, spawn } from "node:child_process";
+import { once } from "node:events";
+import { mkdirSync, rmSync } from "node:fs";
+import { dirname } from "node:path";
+import process from "node:process";
+import { crashVariable } from "../../src/net/http/failure_boundary.ts";
+import { proaBinary } from "../helpers/binary.ts";
+import { type Finished, run } from "../helpers/run.ts";
+import { until } from "../helpers/until.ts";
+
+const PATH = `${dirname(proaBinary())}:${process.env["PATH"] ?? ""}`;
+
+export class Host {
+  /** Everything that the node has printed since its last start. */
+  log = "";
+  private node: ChildProcess | null = null;
+  private readonly options: { readonly cwd: string; readonly env: Record<string, string> };
+
+  /** `enter` is a command prefix that runs a program on this host. */
+  constructor(
+    readonly home: string,
+    private readonly enter: readonly string[] = [],
+  ) {
+    mkdirSync(home, { recursive: true });
+    this.options = { cwd: home, env: { PATH, HOME: home, PROA_TIMEOUT: "30s", [crashVariable]: "1" } };
+  }
+
+  run(line: string): Promise<Finished> {
+    return run("env", [...this.enter, "sh", "-c", line], this.options);
+  }
+
+  /** Runs a command that must succeed, and returns its output. */
+  async ok(line: string): Promise<string> {
+    const { status, stdout, stderr } = await this.run(line);
+    if (status !== 0) throw new Error(`${line}: exit ${status}\n${stdout}${stderr}\n${this.log}`);
+    return stdout.trim();
+  }
+
+  async fails(line: string, exit: number, message: string): Promise<void> {
+    const { status, stderr } = await this.run(line);
+    expect(stderr).toContain(message);
+    expect(status).toBe(exit);
+  }
+
+  /** Starts a node and waits until it logs `text`. */
+  async start(line: string, text = " serving "): Promise<void> {
+    this.log = "";
+    const node = spawn("env", [...this.enter, "sh", "-c", `exec env ${line} --exit-with-parent`], this.options);
+    for (const stream of [node.stdout, node.stderr]) stream.on("data", (data) => (this.log += String(data)));
+    this.node = node;
+    await this.logs(text);
+  }
+
+  async logs(text: string): Promise<void> {
+    await until(text, () => Promise.resolve(this.log.includes(text) || this.node?.exitCode !== null)).catch(
+      () => undefined,
+    );
+    expect(this.log).toContain(text);
+  }
+
+  /** The join token that the node has printed. */
+  async token(): Promise<string> {
+    await this.logs("--token ");
+    return /--token (\S+)/.exec(this.log)?.[1] ?? "";
+  }
+
+  signal(signal: NodeJS.Signals): void {
+    this.node?.kill(signal);
+  }
+
+  async kill(): Promise<void> {
+    if (this.node?.exitCode !== null || this.node.signalCode !== null) return;
+    this.signal("SIGKILL");
+    await once(this.node, "exit");
+  }
+
+  /** Kills the node and deletes all files of the host. */
+  async wipe(): Promise<void> {
+    await this.kill();
+    rmSync(this.home, { recursive: true });
+    mkdirSync(this.home);
+  }
+}

@@ -1,0 +1,135 @@
+/** `--init`, join tokens, and what a node does about its own security. test/long/hosts_test.ts uses separate hosts. */
+import { expect, test } from "bun:test";
+import { readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { freePorts } from "../helpers/free_port.ts";
+import { inTempDirectory } from "../helpers/temp_directory.ts";
+import { Host } from "./host.ts";
+
+/** A host on loopback. `at` is its pair of addresses. */
+type LocalHost = Host & { readonly peer: string; readonly service: string; readonly at: string };
+
+const pki = ".local/state/proa/node/pki";
+
+function withHosts(body: (a: LocalHost, b: LocalHost, c: LocalHost) => Promise<void>): () => Promise<void> {
+  return () =>
+    inTempDirectory(async (directory) => {
+      const addresses = (await freePorts(6)).map((port) => `127.0.0.1:${port}`);
+      const host = (name: string): LocalHost => {
+        const [peer = "", service = ""] = addresses.splice(0, 2);
+        return Object.assign(new Host(join(directory, name)), { peer, service, at: `${peer},${service}` });
+      };
+      const hosts = [host("a"), host("b"), host("c")] as const;
+      await body(...hosts).finally(() => Promise.all(hosts.map((each) => each.kill())));
+    });
+}
+
+test(
+  "a plain node grows into a secure cluster that outlives its first host",
+  withHosts(async (a, b, c) => {
+    await a.start(`proa node start --advertise ${a.at}`);
+    await a.ok(`proa put greeting hello -e ${a.service} && proa node stop`);
+    await a.start(`proa node start --init --advertise ${a.at}`);
+    const token = await a.token();
+    writeFileSync(join(b.home, "token.txt"), `\uFEFF${token} \r\n`, "utf16le");
+    const joinB = `proa node start --join ${a.service} --advertise ${b.at} --token-file token.txt`;
+    await Promise.all([
+      b.start(joinB, "is a voter"),
+      c.start(`PROA_JOIN_TOKEN=${token} proa node start --join ${a.service} --advertise ${c.at}`, "is a voter"),
+    ]);
+    const anonymous = `XDG_CONFIG_HOME=/nowhere proa get greeting -e ${b.service} --ca ${pki}/ca.crt`;
+    await b.fails(anonymous, 8, "users");
+    await b.ok("echo new-password | proa node reset-password");
+    expect(await b.ok(`${anonymous} --user root:new-password`)).toBe("hello");
+
+    await a.kill();
+    await b.ok(`proa wait leader && proa token revoke ${token} && rm token.txt && proa node stop`);
+    await b.start(`${joinB} --cert-lifetime 5s`);
+    b.log = "";
+    await b.logs("certificate renewed");
+    await b.ok("proa cluster remove 1");
+    await a.fails(`proa get greeting -e ${b.service} --cert ${pki}/node.crt`, 8, "node 1 was removed");
+    await a.start("proa node start", "https://");
+    await b.logs("node 1 was removed from the cluster, so its certificate is revoked");
+    expect(await c.ok("proa get greeting")).toBe("hello");
+  }),
+  120_000,
+);
+
+test(
+  "a bad token or a server with another CA is rejected and changes nothing",
+  withHosts(async (a, other, b) => {
+    await Promise.all([a, other].map((host) => host.start(`proa node start --init --advertise ${host.at}`)));
+    const [token, expired, revoked] = [
+      await a.token(),
+      await a.ok("proa token create --ttl 1ms"),
+      await a.ok("proa token create"),
+    ];
+    await a.ok(`proa token revoke ${revoked}`);
+    expect((await a.ok("proa token ls")).match(/valid|expired/g)).toEqual(["valid", "expired"]);
+    const lastIndex = "proa node status | grep ^last_index";
+    const before = await a.ok(lastIndex);
+    for (const [server, text, exit, message] of [
+      [a, `${token.slice(0, -8)}00000000`, 8, "wrong or was revoked"],
+      [a, expired, 8, "expired at"],
+      [a, revoked, 8, "wrong or was revoked"],
+      [a, token.slice(0, -1), 2, "incomplete"],
+      [a, "x".repeat(32), 8, "does not know this join token"],
+      [
+        a,
+        `${token} --advertise ${a.at} --listen ${b.peer} --listen-service ${b.service} --transport udp`,
+        2,
+        "--cluster-key-file",
+      ],
+      [other, token, 8, "is not the CA that the join token pins"],
+    ] as const)
+      await b.fails(`PROA_ADVERTISE=${b.at} proa node start --join ${server.service} --token ${text}`, exit, message);
+    const impostor = `--advertise ${a.peer},${b.service} --listen ${b.peer} --listen-service ${b.service}`;
+    await b.start(
+      `proa node start --join ${a.service} --token ${token} ${impostor}`,
+      "node 1 is running at that address",
+    );
+    await b.kill();
+    expect([readdirSync(b.home), await a.ok(lastIndex)]).toEqual([[], before]);
+
+    await a.ok(`cp -r ${pki} old && proa node stop`);
+    await a.start("proa node start --init --new-ca");
+    await a.fails(`proa put a 1 --cert old/root.crt --ca old/ca.crt`, 8, "Cannot trust");
+    await b.start(
+      `proa node start --join ${a.service} --advertise ${b.at} --token ${await a.token()} --learner`,
+      "context saved",
+    );
+    expect(await b.ok("proa cluster members")).toContain("learner");
+  }),
+  120_000,
+);
+
+test(
+  "a restart keeps TLS, the cluster key and the audit log; less requires --insecure",
+  withHosts(async (a, b) => {
+    await a.ok(`proa cert ca && proa cert node --servers '1,${a.at};2,${b.at}' && proa cert client root`);
+    writeFileSync(join(a.home, "key"), "k".repeat(64));
+    const root = `proa -e ${a.service} --cert tls/root.crt`;
+    await a.start(
+      `proa node start --id 1 --servers 1,${a.at} --data n --cert tls/node-1.crt --cluster-key-file key --audit-log audit`,
+    );
+    await a.ok(`${root} user add root:password && ${root} auth enable && proa node stop --data n && : > node.toml`);
+    await a.fails("proa node start --data n --listen 0.0.0.0 --cert missing.crt", 8, "missing.crt");
+
+    await a.start("proa node start --data n --config node.toml", "https://");
+    await a.ok(`mv audit audit.1 && echo 'log_format = "json"\nmemory = "small"' > node.toml`);
+    a.signal("SIGHUP");
+    await a.logs('"settings":"memory"');
+    await a.ok(`${root} cluster add 2 ${b.at} --learner`);
+    expect(readFileSync(join(a.home, "audit"), "utf8")).toContain("members");
+    await b.start(
+      `proa node start --id 2 --join ${a.service} --data n --cert ../a/tls/node-2.crt --cluster-key-file ../a/key`,
+    );
+    await a.ok(`${root} cluster promote 2 && proa node stop --data n`);
+
+    await a.start("proa node start --data n --insecure", "http://");
+    await a.kill();
+    await a.fails("proa node start --data n --listen 0.0.0.0", 2, "accepts any sender");
+  }),
+  120_000,
+);
