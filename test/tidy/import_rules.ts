@@ -31,7 +31,7 @@ const reaches: Readonly<Record<string, Reach>> = {
   health: { uses: ["lib", "raft", "wire"], types: ["node", ...ports], builtins: [] },
   faults: { uses: ["lib"], types: ["raft", "transport", "client", "wire"], builtins: [] },
   service: {
-    uses: ["tls", "auth", "events", "http", "node", "wire", "lib", "client", "rest"],
+    uses: ["tls", "auth", "events", "http", "node", "wire", "lib", "client"],
     types: ["raft", "runtime"],
     builtins: null,
   },
@@ -156,6 +156,7 @@ function problemOfTest(from: string, item: Import): string | null {
   if (target !== null || specifier.startsWith("node:")) return null;
   if (specifier === "zod" && from.startsWith("test/client/")) return null;
   if (specifier === "typescript" && from.startsWith("test/tidy")) return null;
+  if (["@grpc/grpc-js", "protobufjs"].includes(specifier) && from.startsWith("test/conformance/")) return null;
   if (specifier === "playwright-core" && /^test\/e2e\/(browser|ui_test)\.ts$/.test(from)) return null;
   if (["bun:sqlite", "bun:ffi"].includes(specifier) && /^test\/(helpers|storage|runtime)\//.test(from)) return null;
   return "a test imports only bun:test, node:* and files of the project";

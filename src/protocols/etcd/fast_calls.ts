@@ -1,18 +1,16 @@
 /** The two calls that clients make most, a plain put and a get of one key, without the general way through messages as objects. */
-import type { GrpcCall } from "../../net/http2/mod.ts";
 import type { ByteWriter } from "../../lib/byte_writer.ts";
 import { CorruptError, ProaError } from "../../lib/errors.ts";
-import { leaseError, readGetAnswer, writeGet, writePut, aliasedIdMin } from "../../wire/mod.ts";
+import { aliasedIdMin, type KeyState, leaseError, readGetAnswer, writeGet, writePut } from "../../wire/mod.ts";
+import { written } from "./commands.ts";
 import { type EtcdContext, headerOf } from "./context.ts";
 import { statusOfError, statusOfFailure } from "./errors.ts";
-import { written } from "./commands.ts";
-import { varintBytes, writeVarint, writeMessage } from "./proto/binary.ts";
-import { noBytes, keyValueOf } from "./key_values.ts";
-import type { FastCall } from "./rpc.ts";
-import type { KeyState } from "../../wire/mod.ts";
+import { keyValueOf, noBytes } from "./key_values.ts";
 import { resolveLeaseIds } from "./lease_ids.ts";
+import { varintBytes, writeMessage, writeVarint } from "./proto/binary.ts";
 import { type KeyValue, RangeResponse } from "./proto/kv_messages.ts";
 import { requestOverheadBytes } from "./request_size.ts";
+import type { FastCall, Reply } from "./rpc.ts";
 
 /** Where the first fields of a message lie, if it has only those. */
 interface Parts {
@@ -113,7 +111,7 @@ export function fastRange(): FastCall {
   };
 }
 
-function respondWithAlias(call: GrpcCall, context: EtcdContext, revision: number, kv: KeyValue): void {
+function respondWithAlias(call: Reply, context: EtcdContext, revision: number, kv: KeyValue): void {
   const response = { header: headerOf(context, revision), kvs: [kv], count: 1 };
   Promise.resolve() // The store cannot be read while it delivers a batch of answers.
     .then(() => resolveLeaseIds(context, response.kvs))
@@ -121,7 +119,7 @@ function respondWithAlias(call: GrpcCall, context: EtcdContext, revision: number
     .catch((error: unknown) => call.end(statusOfFailure(error, context.user)));
 }
 
-function fail(call: GrpcCall, { user }: EtcdContext, error: unknown): void {
+function fail(call: Reply, { user }: EtcdContext, error: unknown): void {
   if (!(error instanceof ProaError) && !(error instanceof CorruptError)) throw error;
   call.end(statusOfError(error, user) ?? undefined);
 }

@@ -1,5 +1,6 @@
 /** One call of the API, described once, and how gRPC reaches it; the JSON gateway does the same for HTTP/1.1. */
-import type { CallHead, GrpcCall, GrpcMethod, GrpcStatus } from "../../net/http2/mod.ts";
+import { reportInternalError } from "../../net/http/failure_boundary.ts";
+import { type CallHead, type GrpcCall, grpcCodes, type GrpcMethod, type GrpcStatus } from "../../net/http2/mod.ts";
 import type { EtcdContext } from "./context.ts";
 import { statusOfError } from "./errors.ts";
 import { decodeMessage, writeMessage } from "./proto/binary.ts";
@@ -30,7 +31,10 @@ export interface UnaryRpc {
 }
 
 /** Returns false, and does nothing, for a message that it is not made for. */
-export type FastCall = (message: Uint8Array, call: GrpcCall, context: EtcdContext) => boolean;
+export type FastCall = (message: Uint8Array, call: Reply, context: EtcdContext) => boolean;
+
+/** Ends a unary gRPC call. */
+export type Reply = Pick<GrpcCall, "metadata" | "respond" | "end">;
 
 /** Where a call with many answers sends them. */
 export interface Sink<S> {
@@ -140,22 +144,24 @@ function runUnary(rpc: UnaryRpc, message: Uint8Array, call: GrpcCall, context: E
   const rpcCall: RpcCall = { context, metadata, onGone: (listener) => (gone.listener = listener) };
   const fail = (error: unknown): void => endWith(call, context, error);
   try {
-    rpc.handle(decodeMessage(rpc.request, message), rpcCall).then((answer) => {
-      call.respond((writer) => writeMessage(writer, rpc.response, answer));
-    }, fail);
+    rpc
+      .handle(decodeMessage(rpc.request, message), rpcCall)
+      .then((answer) => {
+        call.respond((writer) => writeMessage(writer, rpc.response, answer));
+      })
+      .catch(fail);
   } catch (error) {
     fail(error);
   }
   return gone.listener;
 }
 
-/** Ends a call with the status of `error`. A bug goes on to the runtime, which stops the process. */
+/** Ends a call with the status of `error`. An unexpected error is reported, and fails only this call. */
 function endWith(call: Pick<GrpcCall, "end">, { user }: EtcdContext, error: unknown): void {
   const status = statusOfError(error, user);
   if (status !== null) return call.end(status);
-  queueMicrotask(() => {
-    throw error;
-  });
+  reportInternalError("request", error);
+  call.end({ code: grpcCodes.internal, message: "etcdserver: internal error" });
 }
 
 function openStream(

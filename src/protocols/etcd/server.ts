@@ -1,30 +1,34 @@
 /** The etcd port: gRPC over HTTP/2, and the JSON gateway and plain paths over HTTP/1.1 or HTTP/2. */
 import { ProaError } from "../../lib/errors.ts";
+import type { ClientConnection } from "../../net/http/client_connection.ts";
 import { ServerResponse } from "../../net/http/response.ts";
 import type { ConnectionLimit, ServerRequest } from "../../net/http/types.ts";
 import { grpcCodes, serveHttp2 } from "../../net/http2/mod.ts";
 import type { Runtime } from "../../runtime/runtime.ts";
+import { Caller } from "../../service/access/caller.ts";
 import { Admission } from "../../service/access/origin_check.ts";
 import { checkClient, type ServiceTls } from "../../service/access/tls.ts";
+import { deny } from "../../service/call.ts";
 import type { ServiceContext } from "../../service/context.ts";
 import { authService } from "./auth_service.ts";
 import { Clients } from "./clients.ts";
 import { clusterService } from "./cluster_service.ts";
+import { counted } from "./counted.ts";
 import { electionService } from "./election_service.ts";
+import { FeatureLevel } from "./feature_level.ts";
 import { healthService } from "./health_service.ts";
+import { intercepted } from "./interceptors.ts";
 import { forbidden, JsonGateway } from "./json_gateway.ts";
 import { kvService } from "./kv_service.ts";
 import { leaseService } from "./lease_service.ts";
 import { lockService } from "./lock_service.ts";
 import { maintenanceService } from "./maintenance_service.ts";
+import { MemberUpkeep } from "./member_upkeep.ts";
 import { Members } from "./members.ts";
 import { PlainPaths } from "./plain_paths.ts";
 import { grpcMethodOf, type Rpc } from "./rpc.ts";
-import { watchService } from "./watch_service.ts";
 import { type EtcdOptions, etcdSettings, messageBytesMaxOf } from "./settings.ts";
-import { FeatureLevel } from "./feature_level.ts";
-import { intercepted } from "./interceptors.ts";
-import { MemberUpkeep } from "./member_upkeep.ts";
+import { watchService } from "./watch_service.ts";
 
 const http2Limits = {
   streamsMax: 10_000,
@@ -70,7 +74,9 @@ export async function startEtcdServer(options: EtcdServerOptions): Promise<EtcdS
   const jsonBytesMax = Math.ceil(1.5 * messageBytesMax); // Base64 adds a third.
   const members = new Members(service, { address: options.address, scheme: tls === null ? "http" : "https", settings });
   const { contextOf } = new Clients(service, { settings, level: new FeatureLevel(service) }, options.space);
-  const rpcs = rpcsOf(members).map((rpc) => intercepted(rpc, members));
+  const rpcs = rpcsOf(members)
+    .map((rpc) => intercepted(rpc, members))
+    .map((rpc) => counted(rpc, service.requests));
   const admission = new Admission({ hostname, allowedHosts: options.allowedHosts, servers: () => node.servers });
   const http2 = serveHttp2({
     methods: new Map(rpcs.map((rpc) => [rpc.path, grpcMethodOf(rpc, contextOf)])),
@@ -78,10 +84,12 @@ export async function startEtcdServer(options: EtcdServerOptions): Promise<EtcdS
     receivingBytesMax: service.limits.receivingBytesMax,
     // Clients put addresses of many forms where a host belongs, and none of them is a browser: those say where they come from.
     admit: (call) =>
-      refusalOf(() => {
-        admission.checkOrigin(call.metadata("origin"));
-        if (tls !== null) checkClient(call.client, "/", tls);
-      }),
+      refusalOf(
+        admit(service, call.client, () => {
+          admission.checkOrigin(call.metadata("origin"));
+          if (tls !== null) checkClient(call.client, "/", tls);
+        }),
+      ),
     limits: http2Limits,
     isPaced: (path) => pacedPaths.test(path),
     fetch,
@@ -100,7 +108,7 @@ export async function startEtcdServer(options: EtcdServerOptions): Promise<EtcdS
   );
   const plain = new PlainPaths(service, contextOf);
   async function fetch(request: ServerRequest): Promise<ServerResponse> {
-    const refusal = errorOf(() => {
+    const refusal = admit(service, request.client, () => {
       admission.check(request.headers);
       if (tls !== null) checkClient(request.client, "/", tls);
     });
@@ -150,17 +158,18 @@ async function answer(request: ServerRequest, gateway: JsonGateway, plain: Plain
   return (await gateway.answer(request, path)) ?? plain.answer(request, path);
 }
 
-function errorOf(check: () => void): ProaError | null {
+/** Runs the checks of origin and certificate. Returns and audits their denial. */
+function admit(context: ServiceContext, client: ClientConnection, check: () => void): ProaError | null {
   try {
     check();
     return null;
   } catch (error) {
-    if (error instanceof ProaError) return error;
-    throw error;
+    if (!(error instanceof ProaError)) throw error;
+    const caller = new Caller(client.address, { authorization: null, commonName: null });
+    return deny({ context, caller, label: "etcd" }, error);
   }
 }
 
-function refusalOf(check: () => void): { readonly code: number; readonly message: string } | null {
-  const error = errorOf(check);
+function refusalOf(error: ProaError | null): { readonly code: number; readonly message: string } | null {
   return error === null ? null : { code: grpcCodes.permissionDenied, message: `etcdserver: ${error.message}` };
 }

@@ -119,6 +119,13 @@ const requests: readonly Metric[] = [
     labels: ["kind", "outcome"],
     read: ({ requests }) => requests.rpcSamples,
   },
+  {
+    name: "proa_etcd_requests_total",
+    type: "counter",
+    help: "Calls and streams of the etcd API that ended, by method and gRPC status code",
+    labels: ["method", "code"],
+    read: ({ requests }) => requests.etcdSamples,
+  },
 ];
 
 const peers: readonly Metric[] = [
