@@ -1,9 +1,7 @@
 /** The runtime's HTTP server below the routes: ports, broken HTTP, slow and stopped clients. */
 import { ServerResponse } from "../../src/net/http/response.ts";
 import { expect, test } from "bun:test";
-import { spawn } from "node:child_process";
 import { createServer } from "node:net";
-import { fileURLToPath } from "node:url";
 import { assert } from "../../src/lib/assert.ts";
 import { ProaError } from "../../src/lib/errors.ts";
 import { seededRandom } from "../../src/lib/random.ts";
@@ -192,32 +190,6 @@ test("clients that disconnect in the middle of a request harm no other", () =>
     expect((await fetch(`${one.url}/v1/kv/after`, { method: "PUT", body: "v" })).status).toBe(200);
   }));
 
-test("a bug in a handler ends the process", async () => {
-  const program = fileURLToPath(new URL("./throwing_server.ts", import.meta.url));
-  const run = "Deno" in globalThis ? ["run", "--allow-all", "--no-check"] : ["run"];
-  for (const protocol of ["http", "ws"] as const) {
-    const child = spawn(process.execPath, [...run, program], { stdio: ["ignore", "pipe", "pipe"] });
-    const ended = new Promise<number | null>((resolve) => child.on("exit", resolve));
-    const complaint = textOf(child.stderr);
-    const port = await new Promise<string>((resolve) =>
-      child.stdout.once("data", (data) => resolve(String(data).trim())),
-    );
-    if (protocol === "http") await fetch(`http://127.0.0.1:${port}/`).catch(() => undefined);
-    else {
-      const socket = new WebSocket(`ws://127.0.0.1:${port}/`);
-      socket.onopen = () => socket.send(Uint8Array.of(1));
-    }
-    expect(await ended).toBe(1);
-    expect(await complaint).toContain(protocol === "http" ? "a bug in fetch" : "a bug in message");
-  }
-});
-
-async function textOf(stream: AsyncIterable<unknown>): Promise<string> {
-  let text = "";
-  for await (const chunk of stream) text += String(chunk);
-  return text;
-}
-
 test("a handshake is answered with the view of the node", () =>
   withCluster(1, async (cluster) => {
     await cluster.leader();
@@ -275,3 +247,13 @@ test("messages of one turn arrive one by one and in order, whatever their size, 
   expect(heard).toEqual(sizes.map((size, number) => `${size} of ${size === 0 ? "nothing" : number % 256}`));
   await server.stop();
 });
+
+test("bare line feeds in chunks, malformed trailers and a header of blanks get status 400", () =>
+  withCluster(1, async (cluster) => {
+    await cluster.leader();
+    const bodies = ["1\na\r\n0\r\n\r\n", "1\r\na\n0\r\n\r\n", "1\r\na\r\n0\r\n\n", "0\r\nno field\r\n\r\n"];
+    const ends = [...bodies.map((body) => `transfer-encoding: chunked\r\n\r\n${body}`), `x:${" ".repeat(60_000)}\x01\r\n\r\n`];
+    for (const end of ends)
+      expect(await sendRaw(cluster.one.service.port, utf8.encode(`PUT /v1/kv/a HTTP/1.1\r\n${end}`))).toMatch(/^\S+ 400 /);
+    expect(cluster.one.node.view(0).revision).toBe(1);
+  }));

@@ -1,23 +1,42 @@
-/** A program with a bug in its handlers: run by a test, which asks it once and watches it end. Prints its port. */
-import { serve } from "../api/service_cluster.ts";
+/** A server with a bug in each handler, in front of a real node. Prints its port. */
+import { ByteWriter } from "../../src/lib/byte_writer.ts";
+import { lineLogger } from "../../src/lib/logger.ts";
+import { containInternalErrors, internalErrorCounts } from "../../src/net/http/failure_boundary.ts";
+import { ServerResponse } from "../../src/net/http/response.ts";
+import { serveHttp2 } from "../../src/net/http2/mod.ts";
+import { withFailureBoundary } from "../../src/server/node_boundary.ts";
+import { writePut } from "../../src/wire/mod.ts";
+import { serve, ServiceCluster } from "../api/service_cluster.ts";
+import { limits } from "../http2/fake_socket.ts";
+
+const bug = (where: string) => (): never => {
+  throw new Error(`a bug in ${where}`);
+};
+
+containInternalErrors(lineLogger({ minLevel: "error", timestamp: () => "", write: (line) => console.error(line) }));
+const node = withFailureBoundary((await (await ServiceCluster.start(1)).leader()).node);
+const put = new ByteWriter();
+writePut(put, { key: Uint8Array.of(1), value: Uint8Array.of(1), ifRevision: null });
+const unknownGroup = 999;
 
 const server = serve({
   hostname: "127.0.0.1",
   port: 0,
-  fetch: (_request, upgrade) => {
-    const response = upgrade({});
-    if (response === null) throw new Error("a bug in fetch");
-    return Promise.resolve(response);
+  fetch: ({ url }, upgrade) => {
+    if (url.endsWith("/")) bug("fetch")();
+    if (url.endsWith("/callback")) node.write(0, { commands: put.peek(), count: 1 }, bug("a callback"));
+    if (url.endsWith("/invariant")) node.transferLeader(unknownGroup, null, () => undefined);
+    return Promise.resolve(upgrade({}) ?? new ServerResponse(JSON.stringify(internalErrorCounts)));
   },
-  webSocket: {
+  http2: serveHttp2({
+    methods: new Map([["/etcdserverpb.KV/Put", { kind: "unary", call: bug("a method") }]]),
     messageBytesMax: 1000,
-    open: () => ({
-      message: () => {
-        throw new Error("a bug in message");
-      },
-      close: () => undefined,
-    }),
-  },
+    receivingBytesMax: 1000,
+    admit: () => null,
+    fetch: bug("fetch"),
+    limits,
+  }),
+  webSocket: { messageBytesMax: 1000, open: () => ({ message: bug("message"), close: () => undefined }) },
 });
 await server.bound;
-console.log(server.port);
+console.log(String(server.port));

@@ -2,6 +2,8 @@
 import { expect, test } from "bun:test";
 import type { AnswerStream, Http2Handler } from "../../src/net/http2/types.ts";
 import { AnswerFrames } from "../../src/net/http2/answer_frames.ts";
+import { defaultTimeouts } from "../../src/net/http/limits.ts";
+import { encodeHeaders } from "../../src/net/http2/hpack_encoder.ts";
 import { until } from "../helpers/until.ts";
 import { FakeSocket } from "./fake_socket.ts";
 
@@ -98,6 +100,12 @@ test("a client that breaks a rule is told which, and listened to no more", async
     ["goAway 0 1", (socket) => socket.send("continuation", 1, 4, none)],
     ["goAway 0 3", (socket) => socket.send("windowUpdate", 0, 0, u32(0x7fff_ffff))],
     ["goAway 0 6", (socket) => socket.send("ping", 0, 0, none)],
+    ["goAway 0 1", (socket) => socket.send("windowUpdate", 0, 0, u32(0))],
+    ["goAway 0 1", (socket) => socket.send("priority", 0, 0, new Uint8Array(5))],
+    ["goAway 0 1", (socket) => socket.send("goAway", 1, 0, new Uint8Array(8))],
+    ["goAway 0 1", (socket) => socket.send("settings", 0, 0, Uint8Array.of(0, 2, ...u32(2)))],
+    ["goAway 0 1", (socket) => socket.send("settings", 0, 0, Uint8Array.of(0, 5, ...u32(100)))],
+    ["goAway 0 6", (socket) => socket.send("settings", 0, 1, new Uint8Array(6))],
     ["goAway 0 9", (socket) => socket.send("headers", 1, 5, Uint8Array.of(0x80))],
   ];
   for (const [answer, send] of broken) {
@@ -107,4 +115,53 @@ test("a client that breaks a rule is told which, and listened to no more", async
     socket.request(7);
     expect([handler.streams.length, socket.hasEnded]).toEqual([0, true]);
   }
+});
+
+test("a malformed request resets only its own stream", async () => {
+  const { socket, handler } = await connected();
+  const changes = [{ Upper: "a" }, { ":status": "200" }, { ":path": "" }, { a: "b", ":authority": "late" }, { a: "\n" }, { te: "gzip" }, { connection: "close" }, { "content-length": "1" }];
+  for (const [index, change] of changes.entries()) {
+    const fields = Object.entries({ ":method": "GET", ":scheme": "http", ":path": "/", ...change });
+    socket.send("headers", 2 * index + 1, 5, encodeHeaders(fields.map(([name, value]) => ({ name, value: String(value) }))));
+    expect(await socket.sent()).toEqual([`reset ${2 * index + 1} 1`]);
+  }
+  expect(handler.seen).toEqual(["1: cancelled"]); // only the wrong length is found after the request has started
+  socket.request(99);
+  socket.send("data", 99, 1, none);
+  expect(await socket.sent()).toEqual(["reset 99 5"]);
+});
+
+test("only the first header block after a new table size starts with a size update", async () => {
+  const { socket, handler } = await connected();
+  socket.send("settings", 0, 0, Uint8Array.of(0, 1, ...u32(0)));
+  socket.request(1);
+  handler.streams[0]?.answer(empty, none);
+  expect(await socket.sent()).toEqual(["settings 0 0", "headers 1 1", "headers 1 0!"]);
+});
+
+test("unread responses delay further reads until their streams time out", async () => {
+  const { socket, handler } = await connected({ streamsMax: 100 });
+  const value = new Uint8Array(1024 * 1024);
+  let started = 0;
+  for (let i = 0; i < 100; i++) socket.request(2 * i + 1);
+  for (const stream of handler.streams) stream.pace(() => (started++, stream.write(value)));
+  socket.connection.sweep(0, defaultTimeouts);
+  await socket.sent();
+  expect(started).toBe(16);
+  socket.connection.sweep(defaultTimeouts.stallMs + 1, defaultTimeouts);
+  expect((await socket.sent()).filter((frame) => /^reset \d+ 11$/.test(frame))).toHaveLength(16);
+  await until("the next reads start", () => Promise.resolve(started === 32));
+  socket.connection.closed();
+  expect(socket.connection.heldBytes).toBe(0);
+});
+
+test("a stream with unread responses gets no window for more requests", async () => {
+  const { socket, handler } = await connected();
+  socket.request(1, false);
+  handler.streams[0]?.write(new Uint8Array(2 * 1024 * 1024));
+  await socket.sent();
+  for (let i = 0; i < 6; i++) socket.send("data", 1, 0, new Uint8Array(16_000));
+  expect(await socket.sent()).toEqual([]);
+  for (const stream of [0, 1]) socket.send("windowUpdate", stream, 0, u32(10_000_000));
+  expect((await socket.sent()).at(-1)).toBe("windowUpdate 1 4");
 });
