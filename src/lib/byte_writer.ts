@@ -110,7 +110,8 @@ export class ByteWriter {
     this.end = length;
   }
 
-  private reserve(bytes: number): void {
+  /** Makes room for `bytes` more, so that writing them does not grow the buffer step by step. */
+  reserve(bytes: number): void {
     if (this.end + bytes > this.buffer.length) this.grow(this.end + bytes);
   }
 

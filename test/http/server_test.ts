@@ -252,8 +252,13 @@ test("bare line feeds in chunks, malformed trailers and a header of blanks get s
   withCluster(1, async (cluster) => {
     await cluster.leader();
     const bodies = ["1\na\r\n0\r\n\r\n", "1\r\na\n0\r\n\r\n", "1\r\na\r\n0\r\n\n", "0\r\nno field\r\n\r\n"];
-    const ends = [...bodies.map((body) => `transfer-encoding: chunked\r\n\r\n${body}`), `x:${" ".repeat(60_000)}\x01\r\n\r\n`];
+    const ends = [
+      ...bodies.map((body) => `transfer-encoding: chunked\r\n\r\n${body}`),
+      `x:${" ".repeat(60_000)}\x01\r\n\r\n`,
+    ];
     for (const end of ends)
-      expect(await sendRaw(cluster.one.service.port, utf8.encode(`PUT /v1/kv/a HTTP/1.1\r\n${end}`))).toMatch(/^\S+ 400 /);
+      expect(await sendRaw(cluster.one.service.port, utf8.encode(`PUT /v1/kv/a HTTP/1.1\r\n${end}`))).toMatch(
+        /^\S+ 400 /,
+      );
     expect(cluster.one.node.view(0).revision).toBe(1);
   }));

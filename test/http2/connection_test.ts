@@ -119,10 +119,24 @@ test("a client that breaks a rule is told which, and listened to no more", async
 
 test("a malformed request resets only its own stream", async () => {
   const { socket, handler } = await connected();
-  const changes = [{ Upper: "a" }, { ":status": "200" }, { ":path": "" }, { a: "b", ":authority": "late" }, { a: "\n" }, { te: "gzip" }, { connection: "close" }, { "content-length": "1" }];
+  const changes = [
+    { Upper: "a" },
+    { ":status": "200" },
+    { ":path": "" },
+    { a: "b", ":authority": "late" },
+    { a: "\n" },
+    { te: "gzip" },
+    { connection: "close" },
+    { "content-length": "1" },
+  ];
   for (const [index, change] of changes.entries()) {
     const fields = Object.entries({ ":method": "GET", ":scheme": "http", ":path": "/", ...change });
-    socket.send("headers", 2 * index + 1, 5, encodeHeaders(fields.map(([name, value]) => ({ name, value: String(value) }))));
+    socket.send(
+      "headers",
+      2 * index + 1,
+      5,
+      encodeHeaders(fields.map(([name, value]) => ({ name, value: String(value) }))),
+    );
     expect(await socket.sent()).toEqual([`reset ${2 * index + 1} 1`]);
   }
   expect(handler.seen).toEqual(["1: cancelled"]); // only the wrong length is found after the request has started

@@ -7,6 +7,8 @@
 const outstandingBytesMax = 16 * 1024 * 1024;
 /** The lowest estimate of a response, which allows 512 concurrent reads. */
 const estimateBytesMin = 32 * 1024;
+/** The highest charge for a response, so that one long listing does not hold up the small calls beside it. */
+const chargeBytesMax = outstandingBytesMax / 4;
 
 export class ResponsePacer {
   /** A running request is charged an estimate, and then the size of its response until that has left. */
@@ -25,8 +27,9 @@ export class ResponsePacer {
     }
   }
 
-  responded(request: Paced, bytes: number): void {
+  responded(request: Paced, responseBytes: number): void {
     if (request.chargedBytes === 0) return;
+    const bytes = Math.min(responseBytes, chargeBytesMax);
     this.estimateBytes = Math.max(estimateBytesMin, bytes, Math.floor(this.estimateBytes * 0.9));
     this.charge(request, bytes);
   }

@@ -10,7 +10,7 @@ import type { ResponsePacer } from "./response_pacer.ts";
 import type { AnswerStream, RequestReceiver } from "./types.ts";
 
 /** Data that all streams of a connection may hold. A stream that adds to it beyond this size is reset. */
-const heldBytesMax = 256 * 1024 * 1024;
+const heldBytesMax = 512 * 1024 * 1024;
 /** The memory that a queued buffer takes in addition to its content. */
 const bufferOverheadBytes = 128;
 /** HPACK's instruction to shrink the dynamic table to zero. Our encoder never uses that table. */

@@ -5,6 +5,7 @@ import type { Security } from "../../client/security.ts";
 import type { Clock, NodeService } from "../../node/mod.ts";
 import type { NodeId } from "../../raft/mod.ts";
 import type { RpcRequest } from "../../wire/mod.ts";
+import type { Access } from "../access/access.ts";
 import type { PeerLinks } from "./peer_links.ts";
 
 /** How long a connection may take to open: well below what clients wait, so that the next leader can still be asked. Milliseconds. */
@@ -14,6 +15,7 @@ const connectTimeoutMs = 1000;
 export const peerHeader = "x-proa-peer";
 
 export interface LeaderConnectionsOptions {
+  readonly access: Access;
   readonly node: NodeService;
   readonly clock: Clock;
   /** What is between this node and the others; null where that is just the network. */
@@ -22,6 +24,7 @@ export interface LeaderConnectionsOptions {
 }
 
 export class LeaderConnections {
+  private readonly access: Access;
   private readonly node: NodeService;
   private readonly clock: Clock;
   private readonly links: PeerLinks | null;
@@ -29,7 +32,8 @@ export class LeaderConnections {
   /** By endpoint, so that a node which moved is reached where it is now. */
   private readonly connections = new Map<string, RpcConnection>();
 
-  constructor({ node, clock, links, security }: LeaderConnectionsOptions) {
+  constructor({ node, clock, links, security, access }: LeaderConnectionsOptions) {
+    this.access = access;
     this.node = node;
     this.clock = clock;
     this.links = links;
@@ -58,7 +62,8 @@ export class LeaderConnections {
     if (open !== undefined) return open;
     const { clock: timers, security } = this;
     const authorization = null; // each request says whose it is
-    const connection = new RpcConnection({ endpoint, timers, connectTimeoutMs, security, authorization });
+    const headers = () => ({ [peerHeader]: this.access.headersFor()["authorization"] ?? "yes" });
+    const connection = new RpcConnection({ endpoint, timers, connectTimeoutMs, security, authorization, headers });
     this.connections.set(endpoint, connection);
     return connection;
   }

@@ -127,7 +127,7 @@ export function writeMessage<F extends Fields>(
   value: Partial<MessageOf<MessageType<F>>>,
 ): void {
   const encoder = new Encoder(writer);
-  encoder.measure(type, value);
+  writer.reserve(encoder.measure(type, value));
   encoder.write(type, value);
 }
 

@@ -1,0 +1,52 @@
+/** Real nodes whose clients have taken every file descriptor that is meant for clients. */
+import { expect, test } from "bun:test";
+import { proaBinary } from "../helpers/binary.ts";
+import { leftOut, missing } from "../helpers/tools.ts";
+import { until } from "../helpers/until.ts";
+import { handshake, RawClient } from "../http/wire_bytes.ts";
+import { RealCluster, withLogs } from "./cluster.ts";
+
+const reason = missing(["prlimit"]);
+const limited = ["prlimit", "--nofile=100:100", proaBinary()];
+
+test.skipIf(reason !== null)(
+  `a full leader accepts forwarded writes, but no client that poses as a peer${leftOut(reason)}`,
+  async () => {
+    const cluster = await RealCluster.start(2, ["--election-timeout", "1s"], { programs: { 1: limited, 2: limited } });
+    await withLogs(cluster, async () => {
+      const leader = await cluster.leader();
+      const follower = 3 - leader;
+      const root = { authorization: `Basic ${btoa("root:a password")}`, connection: "close" };
+      const send = async (id: number, method: string, path: string, body: object): Promise<number> =>
+        (
+          await fetch(`http://${cluster.endpoint(id)}/v1/${path}`, {
+            method,
+            headers: root,
+            body: JSON.stringify(body),
+          })
+        ).status;
+      expect(await send(leader, "POST", "users", { name: "root", password: "a password" })).toBe(200);
+      expect(await send(leader, "POST", "auth", { enabled: true })).toBe(200);
+      await until(
+        "the follower requires a user",
+        async () => (await fetch(`http://${cluster.endpoint(follower)}/v1/kv/a?consistency=stale`)).status === 401,
+      );
+      let admitted = 0;
+      const connect = async (headers = ""): Promise<string> => {
+        const response = await (
+          await new RawClient(cluster.portsOf(leader).service).send(handshake(headers))
+        ).read("\r\n\r\n");
+        if (response.includes(" 101 ")) admitted++;
+        return response;
+      };
+      // Idle connections of the setup give way only after a second, so fill until the WebSockets alone reach the limit.
+      await until("the leader is full", async () => {
+        let response = await connect();
+        while (response.includes(" 101 ")) response = await connect();
+        return response.includes(`serves ${admitted} clients`);
+      });
+      expect(await connect("x-proa-peer: yes\r\n")).toContain(" 503 ");
+      expect(await send(follower, "PUT", "kv/a", {})).toBe(200);
+    }).finally(() => cluster.stop());
+  },
+);
