@@ -16,8 +16,8 @@ export const joinBody = {
   hostname: "",
   transport: "tcp",
   cluster_key: null,
-  replicate: { host: "127.0.0.1", port: 1 },
-  service: { host: "127.0.0.1", port: 2 },
+  replicate: { host: "127.0.0.1", port: 11 },
+  service: { host: "127.0.0.1", port: 12 },
 };
 
 export async function askJoin(api: DescribedApi, cluster: ServiceCluster): Promise<void> {

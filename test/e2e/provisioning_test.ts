@@ -92,6 +92,9 @@ test(
     await b.kill();
     expect([readdirSync(b.home), await a.ok(lastIndex)]).toEqual([[], before]);
 
+    await other.kill();
+    await other.fails(`proa node start --join ${a.service} --token ${token}`, 9, "another CA");
+
     await a.ok(`cp -r ${pki} old && proa node stop`);
     await a.start("proa node start --init --new-ca");
     await a.fails(`proa put a 1 --cert old/root.crt --ca old/ca.crt`, 8, "Cannot trust");

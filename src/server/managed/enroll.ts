@@ -75,7 +75,7 @@ export async function enroll(settings: NodeSettings, options: ManagedOptions, lo
     address: own.replicate,
     ...(replaces !== null && { replaces }),
   });
-  const member = { cluster, clusterId, self: own, seeds: servers, isLearner: options.learner };
+  const member = { cluster, clusterId, self: own, seeds: servers, wantsPromotion: !options.learner };
   return [member, { "ca.crt": ca, "node.crt": certificate, "node.key": key }];
 }
 
@@ -133,7 +133,7 @@ async function newCluster({ cluster }: NodeSettings, { advertise }: ManagedOptio
   const self = addressesOf({ id: 1, ...advertise });
   const clusterId = randomBytes(16).toString("hex");
   return [
-    { cluster, clusterId, self, seeds: [], isLearner: false },
+    { cluster, clusterId, self, seeds: [], wantsPromotion: false },
     { "ca.crt": cert, "ca.key": key },
   ];
 }

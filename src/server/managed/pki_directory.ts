@@ -25,8 +25,8 @@ const memberFile = z.object({
   self: server,
   /** The members at the time of joining, used until the log arrives. Empty on a node that did not join. */
   seeds: z.array(server),
-  /** Whether the node stays a learner. */
-  isLearner: z.boolean(),
+  /** Cleared once the node votes, so that it never undoes the demotion that begins its removal. */
+  wantsPromotion: z.boolean(),
 });
 
 export type Member = Omit<z.infer<typeof memberFile>, "format">;

@@ -1,5 +1,5 @@
 /** Starts a node as a managed node if its flags or its data directory call for that, and as configured otherwise. */
-import type { JoinToken } from "../../auth/join_token.ts";
+import { fingerprintOf, type JoinToken } from "../../auth/join_token.ts";
 import { assert } from "../../lib/assert.ts";
 import type { Disposals } from "../../lib/disposals.ts";
 import { ProaError } from "../../lib/errors.ts";
@@ -97,7 +97,7 @@ async function createPki(node: Node, settings: NodeSettings, options: ManagedOpt
   }
   const { cluster, cluster_id: clusterId } = node.status(0);
   const { cert, key } = stored ?? (await newAuthority(cluster));
-  const member = { cluster, clusterId, self: addressesOf(selfOf(node, settings)), seeds: [], isLearner: false };
+  const member = { cluster, clusterId, self: addressesOf(selfOf(node, settings)), seeds: [], wantsPromotion: false };
   new PkiDirectory(settings.data).create(member, { "ca.crt": cert, "ca.key": key });
   throw new StartAgain();
 }
@@ -111,6 +111,7 @@ async function startMember(
   const pki = new PkiDirectory(given.data);
   const settings = memberSettings(stored, given, options);
   const member = { ...stored, self: addressesOf(settings.advertised) };
+  if (!options.init) refuseForeignToken(pki, options);
   const upkeep = new Upkeep(pki, member, options, around.logger);
   await whileLocked(given.data, around, () => upkeep.renewCertificates()).catch((error: unknown) => {
     // On a full disk the present certificate may still be valid. The renewal task tries again.
@@ -171,7 +172,8 @@ async function initializeIfNeeded(node: Node, pki: PkiDirectory, options: Manage
   assert(authority !== null, "the only member of a cluster has no CA key");
   const isRestored = node.records.get(initializedRecord)?.value !== node.status(0).cluster_id;
   if (stored?.key === authority.key && !(options.init && isRestored)) return null;
-  return initializeCluster(node, authority, options.token?.() ?? null);
+  const token = options.token?.();
+  return initializeCluster(node, authority, token?.caFingerprint === null ? token : null);
 }
 
 function isAlone(node: Node): boolean {
@@ -192,6 +194,21 @@ function refuseConflicts({ tls = null, transport }: NodeSettings): void {
   if (transport.kind === "udp" && transport.clusterKeyFile === null) {
     throw new ProaError("USAGE", "--transport udp requires --cluster-key-file here, because TLS does not protect UDP");
   }
+}
+
+/** A restart does not need the token. But a token of another cluster shows that the operator expects to join that one. */
+function refuseForeignToken(pki: PkiDirectory, options: ManagedOptions): void {
+  let pinned: string | null = null;
+  try {
+    pinned = options.token?.().caFingerprint ?? null;
+  } catch (error) {
+    if (!(error instanceof ProaError)) throw error;
+  }
+  const ca = pki.authority()?.cert;
+  if (pinned === null || ca === undefined || pinned === fingerprintOf(ca)) return;
+  throw new ProaError("DATA_FOREIGN", `The join token is for a cluster with another CA than ${pki.path("ca.crt")}`, {
+    hint: "join with an empty --data directory, or leave out the token to restart the existing node",
+  });
 }
 
 /** The other members would not learn a new address from `--advertise`. */

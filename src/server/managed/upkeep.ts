@@ -76,12 +76,13 @@ export class Upkeep {
         pki.write("ca.key", requireAuthority(records).key);
         await this.renewCertificates();
         this.announceAdministrator(node);
-        if (member.isLearner) return true;
+        if (!member.wantsPromotion) return true;
         if (node.status(0).members.learners.includes(id)) {
           await changeMembers(call, { request: { kind: "promote", id }, plan: false });
           this.logger.log("info", `node ${id} has caught up and is a voter`);
         }
         if (inheritedSpaces(records, service) !== null) await finishReplacement(call, service);
+        pki.writeMember({ ...member, wantsPromotion: false });
         return true;
       },
     };
