@@ -2,9 +2,11 @@
 import { createHash } from "node:crypto";
 import { ByteWriter } from "../../lib/byte_writer.ts";
 import { crc32 } from "../../lib/checksum.ts";
-import { paddingAfter } from "../../storage/padded_snapshot.ts";
+import { openBackup } from "../../service/backup/backup_stream.ts";
+import { openSnapshot } from "../../service/cluster/snapshots.ts";
+import { paddingAfter, sectorBytes } from "../../storage/padded_snapshot.ts";
 import { compactedRevision } from "./commands.ts";
-import { type EtcdContext, headerOf, callOf } from "./context.ts";
+import { callOf, type EtcdContext, headerOf } from "./context.ts";
 import { EtcdError, etcdError, statusOfError } from "./errors.ts";
 import {
   AlarmRequest,
@@ -223,10 +225,11 @@ class SnapshotSender implements StreamReceiver<unknown> {
 
   private async run(): Promise<void> {
     await ensureRoot(this.context); // it holds the digests of all passwords
-    const { snapshots, node, group, space } = this.context.service;
+    const { node, group, space } = this.context.service;
     if (!node.hosts(group))
       throw new EtcdError(grpcCodes.unavailable, `etcdserver: this node does not have the space ${space}`);
-    const snapshot = await snapshots.open(group);
+    // As in etcd, a snapshot is the state that this member has applied, and needs no quorum.
+    const snapshot = await (group === 0 ? openBackup : openSnapshot)(callOf(this.context), "stale");
     const hash = createHash("sha256");
     let sentBytes = 0;
     const send = (blob: Uint8Array, remaining_bytes: number): void => {
@@ -240,13 +243,10 @@ class SnapshotSender implements StreamReceiver<unknown> {
       while (this.sink.unreadBytes > unreadBytesMax && !this.gone) await this.room();
       if (this.gone) return stream.cancel();
     }
-    send(paddingAfter(sentBytes), 1);
-    this.sink.send({
-      header: headerOf(this.context),
-      blob: hash.digest(),
-      remaining_bytes: 0,
-      version: etcdClusterVersion,
-    });
+    const isPadded = sentBytes % sectorBytes === 32; // a backup of several spaces already ends as etcdctl expects
+    if (!isPadded) send(paddingAfter(sentBytes), 1);
+    const blob = isPadded ? new Uint8Array(0) : hash.digest();
+    this.sink.send({ header: headerOf(this.context), blob, remaining_bytes: 0, version: etcdClusterVersion });
     this.sink.end();
   }
 

@@ -1,24 +1,34 @@
-/** `GET /v1/snapshot`: the whole store as one file, while the node goes on serving. */
+/** `GET /v1/snapshot`: a backup of the whole cluster. Under `/v1/spaces/{space}`: a snapshot of that space. */
 import { ServerResponse } from "../../../net/http/response.ts";
+import { openBackup } from "../../../service/backup/backup_stream.ts";
 import { openSnapshot } from "../../../service/cluster/snapshots.ts";
 import type { Handler } from "../request/exchange.ts";
 import { streamed, viewHeaders } from "../request/responses.ts";
-import { choiceParameter, parseQuery } from "../request/target.ts";
+import { choiceParameter, parseQuery, parseTarget } from "../request/target.ts";
+
+/** Keeps the header within the limits of proxies. The file itself lists all missing spaces. */
+const namesMax = 30;
 
 export const getSnapshot: Handler = async (exchange) => {
   const { context, request, target } = exchange;
   const query = parseQuery(target.query, ["consistency"]);
-  const consistency = choiceParameter(query, "consistency", ["linearizable", "stale"]) ?? "linearizable";
-
-  const isHead = request.method === "HEAD";
-  const snapshot = await openSnapshot(exchange, consistency);
+  const given = choiceParameter(query, "consistency", ["linearizable", "stale"]) ?? null;
+  const consistency = given ?? "linearizable";
+  // Every released `proa snapshot save` fetches `default` with exactly this combination and expects nothing else.
+  const isFromCli = given !== null && request.headers.has("x-proa-timeout-ms");
+  const namesSpace = parseTarget(request.url).path !== target.path;
+  const snapshot = await (isFromCli || namesSpace ? openSnapshot : openBackup)(exchange, consistency);
+  const omitted = namesSpace ? [] : context.node.spaces.list.map(({ name }) => name);
+  const missing = "missing" in snapshot ? snapshot.missing.map(({ space }) => space) : omitted;
   const headers = {
     ...viewHeaders(context),
     "content-type": "application/octet-stream",
     "content-disposition": `attachment; filename="${snapshot.fileName}"`,
     "cache-control": "no-store",
+    ...(missing.length > 0 && { "x-proa-missing-spaces": missing.slice(0, namesMax).join(",") }),
     ...streamed,
   };
+  const isHead = request.method === "HEAD";
   if (isHead) snapshot.close();
   return new ServerResponse(isHead ? null : snapshot.stream(), { status: 200, headers });
 };

@@ -1,0 +1,135 @@
+/** Streams a backup of the whole cluster from one node, which fetches the spaces that it does not host from their hosts. */
+import { ProaError } from "../../lib/errors.ts";
+import { BackupEncoder, DigestCheck, type MissingSpace } from "../../storage/mod.ts";
+import { defaultSpace, type Space } from "../../wire/mod.ts";
+import { type Call, newestRevision, remainingMs, streamGuard } from "../call.ts";
+import { openSnapshot } from "../cluster/snapshots.ts";
+import { nodeTimeoutMs } from "../limits.ts";
+
+type Consistency = "linearizable" | "stale";
+type Chunk = Uint8Array<ArrayBuffer>;
+
+/** The caller either closes it or reads its stream to the end. */
+export interface BackupStream {
+  readonly fileName: string;
+  /** The spaces that are known to be missing so far. Final once the stream has ended. */
+  readonly missing: readonly MissingSpace[];
+  stream(): ReadableStream<Chunk>;
+  close(): void;
+}
+
+/** `call` addresses `default`. Rejects if that space is unavailable; any other space is reported as missing. */
+export async function openBackup(call: Call, consistency: Consistency): Promise<BackupStream> {
+  const { node, clock } = call.context;
+  const timeoutMs = remainingMs(call);
+  const main = await openSnapshot(call, consistency);
+  const { list } = node.spaces;
+  if (list.length === 0)
+    return { fileName: main.fileName, missing: [], stream: () => main.stream(), close: () => main.close() };
+
+  const inSpace = ({ name: space, id: group }: Space, withinMs: number): Call => ({
+    ...call,
+    context: { ...call.context, space, group },
+    deadline: clock.now() + withinMs,
+    forwardedTo: undefined,
+  });
+  // Probing all spaces at once costs one timeout however many are down, and lets the response headers name them.
+  const failures = new Map<Space, MissingSpace>();
+  const probe = (space: Space): Promise<unknown> =>
+    newestRevision(inSpace(space, nodeTimeoutMs(remainingMs(call)))).catch((error: unknown) =>
+      failures.set(space, missingBy(space, error)),
+    );
+  if (consistency === "linearizable") await Promise.all(list.map(probe));
+
+  const encoder = new BackupEncoder();
+  for (const missing of failures.values()) encoder.skipSpace(missing);
+  async function* chunks(first: ReadableStream<Chunk>): AsyncGenerator<Chunk> {
+    yield* copy(first, encoder, call);
+    encoder.endSpace(defaultSpace);
+    for (const space of list.filter((one) => !failures.has(one))) {
+      try {
+        yield* copy(await openSpace(inSpace(space, timeoutMs), consistency), encoder, call);
+        encoder.endSpace(space.name);
+      } catch (error) {
+        if (call.context.router.isStopping) throw error;
+        encoder.skipSpace(missingBy(space, error));
+      }
+    }
+    yield encoder.finish();
+  }
+  return {
+    fileName: main.fileName,
+    missing: encoder.missing,
+    stream: () => streamOf(chunks(main.stream()), streamGuard(call, "root"), () => main.close()),
+    close: () => main.close(),
+  };
+}
+
+async function openSpace(call: Call, consistency: Consistency): Promise<ReadableStream<Uint8Array>> {
+  const { context, caller, deadline, forwardedTo } = call;
+  const { node, router, group } = context;
+  if (node.hosts(group)) return (await openSnapshot(call, consistency)).stream();
+  const path = `/v1/snapshot?consistency=${consistency}`;
+  const request = { action: "save a snapshot", group, caller, deadline, forwardedTo, method: "GET", path };
+  const { body, error } = await router.forward(request);
+  if (error !== null) throw error;
+  return body instanceof Uint8Array ? new Blob([body]).stream() : body;
+}
+
+/** Yields one saved snapshot. Throws a {@link ProaError} if it stalls, is cut off or does not match its digest. */
+async function* copy(
+  source: ReadableStream<Uint8Array>,
+  encoder: BackupEncoder,
+  { context: { clock, limits } }: Call,
+): AsyncGenerator<Chunk> {
+  const reader = source.getReader();
+  const check = new DigestCheck();
+  const cancel = (): void => void reader.cancel().catch(() => undefined);
+  const interrupted = (cause?: unknown): never => {
+    throw cause instanceof ProaError ? cause : new ProaError("UNREACHABLE", "The transfer was interrupted", { cause });
+  };
+  try {
+    for (;;) {
+      const stopTimer = clock.at(clock.now() + limits.snapshotPauseMsMax, cancel);
+      const { done, value } = await reader.read().catch(interrupted).finally(stopTimer);
+      if (done) break;
+      check.update(value);
+      encoder.update(value);
+      yield new Uint8Array(value);
+    }
+    if (!check.isWhole()) interrupted();
+  } finally {
+    cancel();
+  }
+}
+
+function missingBy({ name }: Space, error: unknown): MissingSpace {
+  if (!(error instanceof ProaError)) throw error;
+  return { space: name, reason: error.message };
+}
+
+function streamOf(
+  chunks: AsyncGenerator<Chunk>,
+  guard: () => ProaError | null,
+  close: () => void,
+): ReadableStream<Chunk> {
+  const cancel = async (): Promise<void> => {
+    await chunks.return(undefined);
+    close();
+  };
+  return new ReadableStream(
+    {
+      async pull(controller) {
+        const next = await chunks.next();
+        const denial = guard();
+        if (denial !== null) {
+          controller.error(denial);
+          await cancel();
+        } else if (next.done === true) controller.close();
+        else controller.enqueue(next.value);
+      },
+      cancel,
+    },
+    { highWaterMark: 0 },
+  );
+}
