@@ -176,6 +176,13 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has {{ $value | humanizePercentage }} of its file descriptors open, and refuses clients when it has no more"
           command: "proa node status -e {{ $labels.instance }}"
+      - alert: ProaBackupOverdue
+        expr: min by (job) (proa_backup_age_seconds) > 2 * max by (job) (proa_backup_interval_seconds) + 300
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.job }} has had no complete backup for {{ $value | humanizeDuration }}"
+          command: "proa snapshot status"
       - alert: ProaCertificateExpires
         expr: proa_certificate_expiry_time_seconds - time() < 14 * 86400
         for: 10m

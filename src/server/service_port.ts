@@ -24,6 +24,7 @@ import { checkClient, type ServiceTls, tlsHeader } from "../service/access/tls.t
 import { deny } from "../service/call.ts";
 import { EventStreams } from "../service/cluster/event_streams.ts";
 import { agreeOnLevel } from "../service/cluster/level.ts";
+import { BackupScheduler } from "../service/backup/scheduler.ts";
 import { NodeSurveys } from "../service/cluster/node_survey.ts";
 import { SnapshotStreams } from "../service/cluster/snapshot_streams.ts";
 import { newConnectionLimit } from "./connection_limit.ts";
@@ -172,6 +173,7 @@ export async function createService(options: ServiceOptions): Promise<Service> {
     }),
   });
   await server.bound;
+  const backups = new BackupScheduler(context, logger);
   const stopTelling = audit === null ? () => undefined : auditLeaders(audit, node);
   return {
     port: server.port,
@@ -186,6 +188,7 @@ export async function createService(options: ServiceOptions): Promise<Service> {
       watches.stop();
       spaces.stop();
       events.stop();
+      backups.stop();
       snapshots.stop();
       await server.stop();
     },

@@ -286,6 +286,7 @@ async function askHistory(api: DescribedApi, ask: Ask): Promise<void> {
   ] as const)
     expect((await ask("POST /v1/compact", json({ revision }))).status).toBe(status);
   await ask("GET /v1/settings");
+  await ask("GET /v1/backup");
   await ask("PATCH /v1/settings", json({ history_bytes: 1 << 20, request_bytes: 1 << 20 }));
   expect((await ask("PATCH /v1/settings", json({ history_revisions: 1, request_answers: 1 }))).status).toBe(200);
   expect((await ask("PATCH /v1/settings", json({ history_revisions: 0 }))).status).toBe(400);

@@ -18,6 +18,20 @@ tests:
           - { labels: '{alertname="ProaForeignFrames"}', value: 1 }
           - { labels: '{alertname="ProaVersionsDiffer"}', value: 1 }
 
+  - name: backups stop
+    interval: 1m
+    input_series:
+      - { series: 'proa_backup_age_seconds{job="proa",instance="a"}', values: "0+60x60" }
+      - { series: 'proa_backup_interval_seconds{job="proa",instance="a"}', values: "600x60" }
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS)
+        eval_time: 20m
+        exp_samples: []
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 60m
+        exp_samples:
+          - { labels: '{alertname="ProaBackupOverdue"}', value: 1 }
+
   - name: disk, file descriptors and certificates run out
     interval: 1m
     input_series:

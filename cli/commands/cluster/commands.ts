@@ -124,7 +124,8 @@ const set = command({
     "With ids, exactly those nodes vote afterwards: learners that have caught up come in, voters that are not named leave for good, in one change. " +
     "Settings stand in the log, so that all nodes go by the same ones. Without arguments it shows them. " +
     "history_revisions: how many revisions can be read besides the newest. history_bytes: how much memory old versions may take. " +
-    "The leader compacts what is beyond either, as soon as it is a tenth too much, or 1,000 revisions or 4 MiB.",
+    "The leader compacts what is beyond either, as soon as it is a tenth too much, or 1,000 revisions or 4 MiB. " +
+    "backup_to: an absolute directory or s3://BUCKET/PREFIX for scheduled backups, or none. backup_interval: the time between them (1h). backup_keep: how many to keep (24).",
   args: {
     settings: rest(text, "ids of nodes, 1,2,4; or NAME=VALUE, any number of them; bytes also as 64KiB, 256MiB, 1GiB"),
   },
@@ -135,6 +136,7 @@ const set = command({
     { command: "proa cluster set", does: "shows all settings" },
     { command: "proa cluster set history_revisions=1000", does: "keeps a thousand revisions" },
     { command: "proa cluster set history_bytes=1GiB history_revisions=1000000", does: "two at once" },
+    { command: "proa cluster set backup_to=/mnt/backups backup_interval=6h", does: "schedules backups" },
   ],
   run: async ({ args, options }, context) => {
     const [first = ""] = args.settings;

@@ -16,9 +16,13 @@ export async function set(assignments: readonly string[], context: Context): Pro
       .map(([name, value]) => `${name}=${String(value)}\n`)
       .join(""),
   );
+  if ("backup_to" in changes && "backup_to" in settings)
+    context.output.note("the first backup starts now; see its result with proa snapshot status");
 }
 
-function assignment(text: string): readonly [string, number] {
+function assignment(text: string): readonly [string, number | string] {
+  const [, textual, value = ""] = /^(backup_to|backup_interval)=(.*)$/s.exec(text) ?? [];
+  if (textual !== undefined) return [textual, value];
   const [, name, digits, unit] = /^([a-z_]+)=(\d{1,15})(|KiB|MiB|GiB)$/.exec(text) ?? [];
   const factor = bytesOfUnit[unit ?? ""];
   if (name !== undefined && factor !== undefined) return [name, Number(digits) * factor];

@@ -7,6 +7,7 @@ import { canAsk, isYes } from "../../input/yes.ts";
 import { err } from "../../output/output.ts";
 import { certaintyFacts, certaintyText } from "../snapshot/certainty.ts";
 import { copyImage } from "../snapshot/contents.ts";
+import { notePausedBackups } from "../snapshot/scheduled.ts";
 import { readSurvivors, type SpaceSurvivor, type Survivor } from "../snapshot/survivor.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
 import { quoteLine } from "../../../src/lib/shell_quote.ts";
@@ -143,6 +144,7 @@ function confirmDone(survivor: Survivor, made: Recovered, output: Context["outpu
     keys: store.keyCount,
     ...certaintyFacts(survivor),
     ...made.contents,
+    ...notePausedBackups(store, output),
     next,
   };
   output.confirmation(

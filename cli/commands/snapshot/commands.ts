@@ -1,5 +1,5 @@
 /** `proa snapshot`: the whole store as one file, and a new cluster from such a file. */
-import { command, flag, option, optionOr, required } from "../../parser/command.ts";
+import { command, flag, option, optional, optionOr, required } from "../../parser/command.ts";
 import { nodeSettingFlags } from "../../config/node_settings.ts";
 import { pathText } from "../../parser/home_path.ts";
 import { choice, integer, text } from "../../parser/values.ts";
@@ -50,6 +50,7 @@ const info = command({
   summary: "Verify a backup and list its spaces, users and settings",
   description:
     "Reads all of it, and checks every checksum and the digest. Exits with 9 when a byte is damaged or missing, and says where.",
+  timeLimit: "step",
   args: {
     file: required(text, "a backup of proa or a snapshot of etcd 3.4 to 3.6, also compressed with gzip or zstd"),
   },
@@ -70,7 +71,8 @@ const restore = command({
     "Run it once for each node, with the same file and server list, then start the nodes. It restores all spaces with their keys, history and leases, " +
     "and the users and settings. Spaces that the backup lacks are named. The new cluster's id is derived from the file, the name, the members and --token, " +
     "so use a different --token to restore the same file for the same members again. " +
-    "The data directory must be empty or missing. FILE may also be a directory that save --all wrote.",
+    "The data directory must be empty or missing. FILE may also be a directory that save --all wrote, an S3 address, or the value of backup_to, which stands for its newest backup.",
+  timeLimit: "step",
   args: {
     file: required(text, "a backup of proa or a snapshot of etcd 3.4 to 3.6, also compressed with gzip or zstd"),
   },
@@ -120,4 +122,37 @@ const restore = command({
     (await import("./restore.ts")).restoreSnapshot({ ...args, ...options }, context),
 });
 
-export const snapshotCommands = [save, info, restore] as const;
+const status = command({
+  path: ["snapshot", "status"],
+  summary: "Show the backup schedule and the result of its last run",
+  description:
+    "Schedule backups with proa cluster set backup_to=ADDRESS. With a file, this is the same as snapshot info, as in etcdctl.",
+  args: { file: optional(text, "a backup to verify instead") },
+  options: {},
+  examples: [
+    { command: "proa snapshot status", does: "the last backup and the last error" },
+    { command: "proa snapshot status --json | jq .age_ms", does: "for a script" },
+  ],
+  run: async ({ args: { file } }, context) =>
+    file === undefined
+      ? (await import("./scheduled.ts")).showStatus(context)
+      : (await import("./info.ts")).showSnapshot({ file }, context),
+});
+
+const ls = command({
+  path: ["snapshot", "ls"],
+  summary: "List the scheduled backups in a directory or an S3 bucket",
+  description:
+    "Needs no running cluster. snapshot info and snapshot restore accept the same address, and use its newest backup. " +
+    "S3 credentials come from AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY.",
+  args: { address: required(text, "a directory, or s3://BUCKET/PREFIX with optional ?endpoint=URL&region=NAME") },
+  options: {},
+  timeLimit: "step",
+  examples: [
+    { command: "proa snapshot ls /mnt/backups", does: "oldest first" },
+    { command: "proa snapshot ls s3://backups/prod --json", does: "with the address of each file" },
+  ],
+  run: async ({ args }, context) => (await import("./scheduled.ts")).listAt(args, context),
+});
+
+export const snapshotCommands = [save, info, restore, status, ls] as const;

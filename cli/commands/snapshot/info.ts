@@ -3,6 +3,7 @@ import type { Context } from "../../context.ts";
 import { missingSpaces, storeOf, withBackup } from "./contents.ts";
 import { readEtcdSnapshot } from "./etcd_snapshot.ts";
 import { sizeText, snapshotFacts } from "./facts.ts";
+import { withLocalBackup } from "./scheduled.ts";
 import type { Store } from "../../../src/kv/mod.ts";
 import { CorruptError } from "../../../src/lib/errors.ts";
 import type { BackupFile, FileBytes, SavedSnapshot } from "../../../src/storage/mod.ts";
@@ -13,8 +14,12 @@ interface Description {
   readonly rows: readonly (readonly [name: string, value: string])[];
 }
 
-export async function showSnapshot({ file }: { readonly file: string }, { output }: Context): Promise<void> {
-  const { info, rows } = await withBackup(file, { proa: describeBackup, etcd: describeEtcdSnapshot });
+export async function showSnapshot({ file }: { readonly file: string }, context: Context): Promise<void> {
+  await withLocalBackup(file, context, (path, chosen) => showFile(path, chosen, context));
+}
+
+async function showFile(path: string, file: string, { output }: Context): Promise<void> {
+  const { info, rows } = await withBackup(path, { proa: describeBackup, etcd: describeEtcdSnapshot });
   output.result({ file, ok: true, ...info }, () =>
     rows.map(([name, value]) => (value === "" ? "" : `${name.padEnd(9)} ${value}\n`)).join(""),
   );

@@ -11,6 +11,7 @@ import { err } from "../../output/output.ts";
 import { copyImage, missingSpaces, storeOf, withBackup } from "./contents.ts";
 import { readEtcdSnapshot } from "./etcd_snapshot.ts";
 import { spaceFileName } from "./facts.ts";
+import { notePausedBackups, withLocalBackup } from "./scheduled.ts";
 import type { Store } from "../../../src/kv/mod.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
 import { formatHostPort } from "../../../src/local/server_list.ts";
@@ -50,16 +51,18 @@ interface Loaded {
 
 export async function restoreSnapshot(
   { file, token, withoutAuth, bumpRevision, markCompacted, skipHashCheck, ...typed }: RestoreRequest,
-  { runtime, output, env }: Context,
+  context: Context,
 ): Promise<void> {
+  const { runtime, output, env } = context;
   const values = resolveNode({ typed, env, file: configFileOf(typed, env) });
   const { id, cluster } = values;
   const membership = membershipOf(values);
   const directory = resolve(values.data);
-  const isDirectory = statSync(file, { throwIfNoEntry: false })?.isDirectory() === true;
-  const { digest, main, others, ...loaded } = await (isDirectory
-    ? loadDirectory(file)
-    : loadFile(file, { skipHashCheck }));
+  const { digest, main, others, ...loaded } = await withLocalBackup(file, context, (path) =>
+    statSync(path, { throwIfNoEntry: false })?.isDirectory() === true
+      ? loadDirectory(path)
+      : loadFile(path, { skipHashCheck }),
+  );
   const missing = missingSpaces(main.store, others, loaded.missing);
   if (output.mode === "table")
     for (const { space, reason } of missing)
@@ -109,6 +112,7 @@ export async function restoreSnapshot(
       ...{ directory, node_id: id, cluster, cluster_id: clusterId, revision, index: main.index, keys, spaces },
       ...(missing.length > 0 && { missing }),
       ...(unpinned.length > 0 && { unpinned }),
+      ...notePausedBackups(main.store, output),
     },
     `restored ${what} to ${values.data}, for node ${String(id)} of the new cluster ${clusterId}`,
   );

@@ -10,7 +10,7 @@ export async function readSettings(client: HttpClient): Promise<Readonly<Record<
 /** Changes settings, and returns all of them as they are then. Throws OUTCOME_UNKNOWN. */
 export async function changeSettings(
   client: HttpClient,
-  settings: Readonly<Record<string, number>>,
+  settings: Readonly<Record<string, number | string>>,
 ): Promise<Readonly<Record<string, unknown>>> {
   const answer = await client.write({
     method: "PATCH",

@@ -33,7 +33,7 @@ import { postLevel } from "./cluster/level_routes.ts";
 import { getMachine } from "./cluster/machine_route.ts";
 import { getMembers, postMembers } from "./cluster/members_routes.ts";
 import { getNodes } from "./cluster/nodes_routes.ts";
-import { getSettings, patchSettings } from "./cluster/settings_routes.ts";
+import { getBackupStatus, getSettings, patchSettings } from "./cluster/settings_routes.ts";
 import { getSnapshot } from "./cluster/snapshot_routes.ts";
 import { getEvents } from "./events/event_routes.ts";
 import { postBatch } from "./keys/batch_routes.ts";
@@ -142,6 +142,7 @@ const routesOfNodes: readonly Route[] = [
     matches: isSpacePath,
     methods: { GET: forUsers(getSpace), PATCH: forRoot(patchSpace), DELETE: forRoot(deleteSpace) },
   },
+  exact("/v1/backup", { GET: forRoot(getBackupStatus) }),
   exact("/v1/members", { GET: forUsers(getMembers), POST: forRoot(postMembers) }),
   exact("/v1/join", { GET: forAnybody(getJoin), POST: forAnybody(postJoin) }), // the join token is the credential
   exact("/v1/join/members", { GET: forAnybody(getJoinMembers) }), // the handler accepts peers and users

@@ -3,6 +3,7 @@ import type { Durations } from "../../lib/duration_histogram.ts";
 import type { NodeMetrics, NodeStatus } from "../../node/mod.ts";
 import type { DataFigures, ProcessFigures } from "../../runtime/machine.ts";
 import type { ShownCertificate } from "../access/tls.ts";
+import type { BackupStatus } from "../backup/schedule.ts";
 import type { RequestCounts } from "./request_counts.ts";
 import type { Sample } from "./sample.ts";
 
@@ -12,6 +13,7 @@ export interface Readings {
   readonly node: NodeMetrics;
   readonly requests: RequestCounts;
   readonly watchers: number;
+  readonly backup?: BackupStatus;
   /** Spaces besides `default` that the node has; left out where there are none. */
   readonly others?: readonly SpaceReadings[];
   /** Null where nothing measures this process, or the disk does not answer in time. */

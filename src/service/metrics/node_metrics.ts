@@ -60,6 +60,20 @@ const disk: readonly Metric[] = [
     read: ({ node }) => node.syncs,
   },
   {
+    name: "proa_backup_age_seconds",
+    type: "gauge",
+    unit: "seconds",
+    help: "Age of the last complete scheduled backup; before the first, the time since backups were scheduled",
+    read: ({ backup }) => (typeof backup?.age_ms === "number" ? backup.age_ms / 1000 : null),
+  },
+  {
+    name: "proa_backup_interval_seconds",
+    type: "gauge",
+    unit: "seconds",
+    help: "The setting backup_interval; absent if no backups are scheduled",
+    read: ({ backup }) => (typeof backup?.interval_ms === "number" ? backup.interval_ms / 1000 : null),
+  },
+  {
     name: "proa_log_size_bytes",
     type: "gauge",
     unit: "bytes",

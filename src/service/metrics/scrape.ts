@@ -1,4 +1,5 @@
 /** Collects the metrics of this node. It needs no leader and contacts no other node. */
+import { backupStatus } from "../backup/schedule.ts";
 import { groupZero } from "../group.ts";
 import { operation } from "../operation.ts";
 import { acceptedFormat } from "./accepted_format.ts";
@@ -20,6 +21,7 @@ export const scrapeMetrics = operation<string | null, { readonly contentType: st
       status: node.status(groupZero),
       node: node.metrics(groupZero),
       requests,
+      backup: backupStatus(node),
       watchers: watches.count,
       others: node.spaces.list
         .filter(({ id }) => node.hosts(id))

@@ -1,20 +1,41 @@
 /** `GET` and `PATCH /v1/settings`: the settings that hold for the whole cluster (docs/reference/http.md). */
+import { ByteWriter } from "../../../lib/byte_writer.ts";
 import { invalidRequestTo } from "../../../lib/errors.ts";
 import { isRecord } from "../../../lib/json.ts";
+import { backupStatus } from "../../../service/backup/schedule.ts";
+import {
+  backupSettingNames,
+  changeBackupSettings,
+  parseBackupSettings,
+  readBackupSettings,
+} from "../../../service/backup/settings.ts";
 import { changeSettings, readSettings } from "../../../service/cluster/settings.ts";
 import { jsonOfBody } from "../../../service/request_bodies.ts";
-import { settingNames, type Settings } from "../../../wire/mod.ts";
+import { settingNames, type Settings, writeSet } from "../../../wire/mod.ts";
 import type { Handler } from "../request/exchange.ts";
 import { jsonResponse } from "../request/responses.ts";
 import { parseQuery } from "../request/target.ts";
 
-const invalid = invalidRequestTo("change settings", `the settings are ${settingNames.join(", ")}`);
+const invalid = invalidRequestTo(
+  "change settings",
+  `the settings are ${[...settingNames, ...backupSettingNames].join(", ")}`,
+);
 
 const bodyBytesMax = 64 * 1024;
 
 export const getSettings: Handler = async (exchange) => {
   parseQuery(exchange.target.query, []);
-  return jsonResponse(exchange.context, { status: 200 }, await readSettings(exchange));
+  return jsonResponse(
+    exchange.context,
+    { status: 200 },
+    { ...(await readSettings(exchange)), ...readBackupSettings(exchange) },
+  );
+};
+
+/** `GET /v1/backup`: the result of the backup settings. */
+export const getBackupStatus: Handler = ({ context, target }) => {
+  parseQuery(target.query, []);
+  return jsonResponse(context, { status: 200 }, backupStatus(context.node));
 };
 
 /** Answers with all settings as they are afterwards. */
@@ -22,15 +43,21 @@ export const patchSettings: Handler = async (exchange) => {
   const { context, request, deadline } = exchange;
   parseQuery(exchange.target.query, []);
   const wanted = { action: "change settings", what: "the body", bytesMax: bodyBytesMax, deadline };
-  const settings = settingsOf(jsonOfBody(await context.bodies.receive(request, wanted), wanted));
-  await changeSettings(exchange, settings);
-  return jsonResponse(context, { status: 200 }, await readSettings(exchange));
+  const body = jsonOfBody(await context.bodies.receive(request, wanted), wanted);
+  if (!isRecord(body)) throw invalid("the body is not a JSON object");
+  const settings = settingsOf(body);
+  const backup = parseBackupSettings(body);
+  const changesStore = backup === null || Object.keys(settings).length > 0;
+  if (changesStore) writeSet(new ByteWriter(), settings); // checks the bounds before either part is applied
+  if (backup !== null) await changeBackupSettings(exchange, backup);
+  if (changesStore) await changeSettings(exchange, settings);
+  return getSettings(exchange);
 };
 
-function settingsOf(body: unknown): Partial<Settings> {
-  if (!isRecord(body)) throw invalid("the body is not a JSON object");
+function settingsOf(body: Readonly<Record<string, unknown>>): Partial<Settings> {
   const settings: { -readonly [Name in keyof Settings]?: number } = {};
   for (const [key, value] of Object.entries(body)) {
+    if (backupSettingNames.some((known) => known === key)) continue;
     const name = settingNames.find((known) => known === key);
     if (name === undefined) throw invalid(`there is no setting ${JSON.stringify(key)}`);
     if (typeof value !== "number") throw invalid(`${name} is not a number`);

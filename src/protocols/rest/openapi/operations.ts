@@ -294,6 +294,11 @@ export const operationDocs: Readonly<Record<string, OperationDoc>> = {
     answers: { 200: [json(shapes.spaceRemoved)] },
     errors: [400, 404, 503],
   },
+  "GET /v1/backup": {
+    summary: "The backup schedule and the result of its last run",
+    answers: { 200: [json(shapes.backupStatus)] },
+    errors: [400],
+  },
   "GET /v1/members": {
     summary: "The members of the cluster, as this node knows them",
     query: {

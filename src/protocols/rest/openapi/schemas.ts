@@ -3,6 +3,8 @@
  * its own, the shape is made of that; the rest is held against real answers by test/api/openapi_test.ts.
  */
 import { z } from "zod";
+import { backupStatusShape } from "../../../service/backup/schedule.ts";
+import { backupSettingsShape } from "../../../service/backup/settings.ts";
 import { fieldsOfOp as fieldsOfBatchOp } from "../../../client/keys/batch_operations.ts";
 import { settingBounds, settingNames } from "../../../wire/mod.ts";
 import { fieldsOfComparison, fieldsOfOp as fieldsOfTxnOp } from "../keys/txn_json.ts";
@@ -191,11 +193,14 @@ export const watchedRevision = z.object({
   more: z.literal(true).optional().describe("the revision goes on in the next event"),
 });
 
-export const settings = z.object(
-  Object.fromEntries(
-    settingNames.map((name) => [name, z.int().min(settingBounds[name].min).max(settingBounds[name].max)]),
-  ),
-);
+export const settings = z
+  .object(
+    Object.fromEntries(
+      settingNames.map((name) => [name, z.int().min(settingBounds[name].min).max(settingBounds[name].max)]),
+    ),
+  )
+  .extend(backupSettingsShape.shape);
+export const backupStatus = backupStatusShape;
 export const settingsChange = z.strictObject(settings.partial().shape);
 
 export const transferred = z.object({
