@@ -1,5 +1,9 @@
 /** One picture of the cluster, made of what each node says about itself. Pure: asks no node itself. */
 import type { NodeReport, PeerReport } from "../../src/client/node_status.ts";
+import { type Alarm, stopsNode } from "../../src/lib/alarms.ts";
+import { assess, replicating, unavailableText, type Verdict } from "../../src/lib/cluster_health.ts";
+
+export { leaderOf } from "../../src/lib/cluster_health.ts";
 
 /** The answers of all nodes that were asked. */
 export interface Survey {
@@ -18,11 +22,14 @@ export function roleLines(reports: Survey["reports"]): readonly string[] {
   return reports.map(({ node_id, role, term }) => `node ${node_id}: ${role} in term ${term}`);
 }
 
-/** How a node takes part. `snapshot`: the leader sends it one. `cut_off`: it answers us, but not the leader. */
-export type NodeState = "ok" | "catching_up" | "snapshot" | "cut_off" | "unreachable";
+/**
+ * `snapshot`: the leader is sending it a snapshot. `cut_off`: it responds to clients but not to the leader.
+ * `out_of_service`: its data cannot be trusted, or its build is too old.
+ */
+export type NodeState = "ok" | "catching_up" | "snapshot" | "cut_off" | "out_of_service" | "unreachable";
 
-/** What one may rely on. `degraded`: it serves, and a node is missing. `conflict`: the nodes contradict each other. */
-export type Health = "healthy" | "degraded" | "no_leader" | "no_quorum" | "conflict" | "unreachable";
+/** `conflict`: the statuses cannot come from one cluster. */
+export type Health = Verdict | "conflict";
 
 export interface NodeRow {
   readonly id: number;
@@ -56,6 +63,8 @@ export interface ClusterView {
   readonly health: Health;
   /** What is wrong, one sentence each. */
   readonly problems: readonly string[];
+  readonly alarms: readonly Alarm[];
+  readonly unavailable_spaces: readonly string[];
   readonly nodes: readonly NodeRow[];
 }
 
@@ -65,48 +74,32 @@ const lagMax = 10;
 /** Puts the reports together. */
 export function clusterView({ reports: answers, silent }: Survey, space = "default"): ClusterView {
   const reports = answers.filter(({ role }) => role !== "none"); // the others do not have the space that is looked at
-  const leader = leaderOf(reports);
-  const authority = leader ?? newestOf(reports); // whose list of members and servers counts
-  const nodes = authority === null ? [] : rowsOf({ authority, leader, reports });
-  const voterIds = authority?.members.voters ?? [];
-  const active = nodes.filter(({ id, state }) => voterIds.includes(id) && takesPart(state));
-  const quorum = Math.floor(voterIds.length / 2) + 1;
+  const { verdict, leader, authority, activeVoters, alarms, unavailableSpaces } = assess(answers);
+  const nodes = authority === null ? [] : rowsOf({ authority, leader, reports, alarms });
+  const voters = authority?.members.voters.length ?? 0;
   const conflicts = conflictsOf(reports);
-  const disagreements = disagreementsOf(reports);
-  const missing = nodes.filter(({ state }) => !takesPart(state));
+  const problems = [
+    ...conflicts,
+    ...disagreementsOf(reports),
+    ...alarms.map(({ kind, message }) => `alarm ${kind}: ${message}`),
+    ...nodes.flatMap((node) => problemOf(node, silent) ?? []),
+    ...(unavailableSpaces.length === 0 ? [] : [unavailableText(unavailableSpaces)]),
+  ];
   return {
     cluster: authority?.cluster ?? null,
     cluster_id: authority?.cluster_id ?? null,
     space,
     term: authority?.term ?? 0,
     leader: leader?.node_id ?? null,
-    quorum,
-    voters: voterIds.length,
-    voters_active: active.length,
-    health: healthOf({
-      conflicts,
-      leader,
-      active: active.length,
-      quorum,
-      missing: missing.length + disagreements.length,
-      answered: reports.length,
-    }),
-    problems: [...conflicts, ...disagreements, ...missing.map((node) => problemOf(node, silent))],
+    quorum: Math.floor(voters / 2) + 1,
+    voters,
+    voters_active: activeVoters.length,
+    health: conflicts.length > 0 ? "conflict" : verdict === "healthy" && problems.length > 0 ? "degraded" : verdict,
+    problems,
+    alarms,
+    unavailable_spaces: unavailableSpaces,
     nodes,
   };
-}
-
-function takesPart(state: NodeState): boolean {
-  return state !== "unreachable" && state !== "cut_off";
-}
-
-/** Of the nodes that say they lead, the one in the newest term; null when a majority has gone on to a newer one. */
-export function leaderOf(reports: readonly NodeReport[]): NodeReport | null {
-  const leader = newestOf(reports.filter(({ role }) => role === "leader"));
-  if (leader === null) return null;
-  const { voters } = leader.members;
-  const ahead = reports.filter(({ node_id, term }) => voters.includes(node_id) && term > leader.term);
-  return ahead.length > voters.length / 2 ? null : leader;
 }
 
 export interface KnownLeader {
@@ -126,10 +119,6 @@ export function knownLeader(reports: readonly NodeReport[]): KnownLeader | null 
   return known;
 }
 
-function newestOf(reports: readonly NodeReport[]): NodeReport | null {
-  return reports.reduce<NodeReport | null>((best, report) => (best && best.term >= report.term ? best : report), null);
-}
-
 /** Whether a majority of the voters of `leader` report it as their leader in its term, itself included. */
 export function isAgreed(leader: NodeReport, reports: readonly NodeReport[]): boolean {
   const { voters } = leader.members;
@@ -140,12 +129,13 @@ export function isAgreed(leader: NodeReport, reports: readonly NodeReport[]): bo
 }
 
 interface Sources {
+  readonly alarms: readonly Alarm[];
   readonly authority: NodeReport;
   readonly leader: NodeReport | null;
   readonly reports: readonly NodeReport[];
 }
 
-function rowsOf({ authority, leader, reports }: Sources): readonly NodeRow[] {
+function rowsOf({ authority, leader, reports, alarms }: Sources): readonly NodeRow[] {
   const { voters, outgoing, learners } = authority.members;
   const members = new Set([...voters, ...outgoing, ...learners]);
   const isWhole = (authority.group ?? 0) === 0; // else only some nodes have the space
@@ -154,6 +144,8 @@ function rowsOf({ authority, leader, reports }: Sources): readonly NodeRow[] {
     const report = reports.find(({ node_id }) => node_id === id) ?? null;
     const peer = leader?.peers.find((candidate) => candidate.id === id) ?? null;
     const isLeader = leader !== null && leader.node_id === id;
+    const isIgnored = leader !== null && peer?.active === true && !replicating(leader).includes(id);
+    const isOut = isIgnored || alarms.some((alarm) => alarm.node === id && stopsNode(alarm));
     return {
       id,
       role: report?.role ?? null,
@@ -163,7 +155,7 @@ function rowsOf({ authority, leader, reports }: Sources): readonly NodeRow[] {
       applied: report?.applied_index ?? null,
       lag: peer?.lag ?? null,
       rtt_ms: peer?.rtt_ms ?? null,
-      state: stateOf({ report, peer, isLeader }),
+      state: isOut ? "out_of_service" : stateOf({ report, peer, isLeader }),
       version: report?.version ?? null,
     };
   });
@@ -179,21 +171,6 @@ function stateOf(node: {
   if (!node.peer.active) return "cut_off";
   if (node.peer.state === "snapshot") return "snapshot";
   return node.peer.state === "probe" || node.peer.lag > lagMax ? "catching_up" : "ok";
-}
-
-function healthOf(facts: {
-  readonly conflicts: readonly string[];
-  readonly leader: NodeReport | null;
-  readonly active: number;
-  readonly quorum: number;
-  readonly missing: number;
-  readonly answered: number;
-}): Health {
-  if (facts.answered === 0) return "unreachable";
-  if (facts.conflicts.length > 0) return "conflict";
-  if (facts.active < facts.quorum) return "no_quorum";
-  if (facts.leader === null) return "no_leader";
-  return facts.missing > 0 ? "degraded" : "healthy";
 }
 
 /** What cannot be true of one cluster. */
@@ -231,12 +208,14 @@ function disagreementsOf(reports: readonly NodeReport[]): readonly string[] {
     const groups = Map.groupBy(reports, of);
     if (groups.size < 2) return [];
     const parts = [...groups].map(([way, nodes]) => `${way} (${nodes.map(({ node_id }) => node_id).join(", ")})`);
-    return [`nodes have different ${many}, and do not hear each other: ${parts.join(", ")}; ${mend}`];
+    return [`nodes have different ${many} and cannot communicate: ${parts.join(", ")}; ${mend}`];
   });
 }
 
-function problemOf({ id, state, service }: NodeRow, silent: Survey["silent"]): string {
-  if (state === "cut_off") return `node ${id} answers, but the leader does not hear it`;
+function problemOf({ id, state, service }: NodeRow, silent: Survey["silent"]): string | null {
+  if (state === "out_of_service") return `node ${id} is out of service; run proa doctor`;
+  if (state === "cut_off") return `node ${id} responds to clients but not to the leader`;
+  if (state !== "unreachable") return null;
   const reason = silent.find(({ endpoint }) => endpoint === service)?.reason;
-  return `node ${id} does not answer at ${service}${reason === undefined ? "" : `: ${reason}`}`;
+  return `node ${id} does not respond at ${service}${reason === undefined ? "" : `: ${reason}`}`;
 }

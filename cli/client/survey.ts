@@ -1,11 +1,12 @@
 /** Asks every node of a cluster for its own view, all at once. */
 import type { Survey } from "./cluster_view.ts";
 import type { HttpClient } from "../../src/client/http/client.ts";
-import { parseNodeReport } from "../../src/client/node_status.ts";
+import { isNodeReport, parseNodeReport } from "../../src/client/node_status.ts";
 import type { NodeReport } from "../../src/client/node_status.ts";
 import { parseServerError } from "../../src/client/http/server_error.ts";
 import type { ProaError } from "../../src/lib/errors.ts";
 import type { Exchange } from "../../src/client/http/exchange.ts";
+import { isRecord, parseJson } from "../../src/lib/json.ts";
 
 /** How long a node may take to say how it is, in milliseconds: it never waits for others to answer this. */
 const patienceMs = 1000;
@@ -41,6 +42,23 @@ export async function survey(client: HttpClient, endpoints: readonly string[]): 
   }
   const silent = all.flatMap(({ endpoint, report, reason }) => (report === null ? [{ endpoint, reason }] : []));
   return { reports: [...reports.values()].sort((a, b) => a.node_id - b.node_id), silent, endpointOf };
+}
+
+/**
+ * Like {@link survey}, but gets the statuses of unreachable nodes through a reachable node, as is necessary behind a
+ * load balancer or a port forward. Those statuses have no entry in `endpointOf`.
+ */
+export async function surveyAll(client: HttpClient, endpoints: readonly string[]): Promise<LocatedSurvey> {
+  const direct = await survey(client, endpoints);
+  const [relay] = direct.endpointOf.values();
+  if (relay === undefined || direct.silent.length === 0) return direct;
+  const result = await client.ask(relay, { method: "GET", path: "/v1/nodes" }, patienceMs);
+  const body = result.kind === "answered" ? parseJson(result.answer.body) : null;
+  const nodes = isRecord(body) && Array.isArray(body["nodes"]) ? body["nodes"].filter(isRecord) : [];
+  const relayed = nodes
+    .flatMap(({ status, age_ms }) => (isNodeReport(status) && Number(age_ms) < patienceMs ? [status] : []))
+    .filter(({ node_id }) => !direct.reports.some((report) => report.node_id === node_id));
+  return { ...direct, reports: [...direct.reports, ...relayed].sort((a, b) => a.node_id - b.node_id) };
 }
 
 export interface Reply {

@@ -1,5 +1,6 @@
 /** What `GET /api/status` says, as far as a client looks at it. Fields that are missing make it no status. */
 import { isRecord, parseJson } from "../lib/json.ts";
+import type { HealthStatus } from "../lib/alarms.ts";
 
 /** One node's own view. The names are those of the wire. */
 export interface NodeReport {
@@ -26,6 +27,8 @@ export interface NodeReport {
   readonly unreadable?: string | null;
   readonly servers: readonly { readonly id: number; readonly service: string; readonly replicate?: string }[];
   readonly transport: TransportReport;
+  /** Missing on older builds. */
+  readonly health?: HealthStatus;
   /** Empty on a node that does not lead. */
   readonly peers: readonly PeerReport[];
 }
@@ -53,7 +56,7 @@ export function parseNodeReport(body: Uint8Array): NodeReport | null {
   return isNodeReport(status) ? status : null;
 }
 
-function isNodeReport(value: unknown): value is NodeReport {
+export function isNodeReport(value: unknown): value is NodeReport {
   if (!isRecord(value)) return false;
   const { members, servers, peers, transport } = value;
   return (

@@ -1,5 +1,5 @@
 /** How much commands would add to the keys and their newest values, so that a quota counts what they replace. */
-import { CommandCursor, decodeOnce, decodeTxn, keyText } from "../wire/mod.ts";
+import { CommandCursor, decodeLease, decodeOnce, decodeTxn, keyText } from "../wire/mod.ts";
 import { noRow } from "./memory/mod.ts";
 import type { StoreState } from "./store_state.ts";
 
@@ -21,6 +21,26 @@ interface Counted {
  */
 export function growthBy(state: StoreState, commands: Uint8Array): number {
   return growth({ state, keysLeft: countedKeysMax }, commands, new Map());
+}
+
+/** Whether the commands can add a lease or a version of a key without freeing more than they add. */
+export function addsData(state: StoreState, commands: Uint8Array): boolean {
+  return createsRecord(state, commands) && growthBy(state, commands) >= 0;
+}
+
+function createsRecord(state: StoreState, commands: Uint8Array): boolean {
+  for (const command = new CommandCursor(commands); command.next();) {
+    if (command.kind === "put") return true;
+    if (command.kind === "lease" && decodeLease(command.body()).kind === "grant") return true;
+    if (command.kind === "txn") {
+      const txn = decodeTxn(command.body());
+      if (createsRecord(state, txn.then) || createsRecord(state, txn.else)) return true;
+    } else if (command.kind === "once") {
+      const once = decodeOnce(command.body()); // the retry of an applied request must still get its result
+      if (state.sessions.find(once).kind === "new" && createsRecord(state, once.commands)) return true;
+    }
+  }
+  return false;
 }
 
 function growth(counted: Counted, commands: Uint8Array, sizes: Sizes): number {

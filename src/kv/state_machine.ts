@@ -76,6 +76,8 @@ export interface StateMachine {
   read(queries: Uint8Array, answers: ByteWriter, options: ReadOptions): ReadEnd;
   /** How many bytes valid `commands` would add to {@link StoreMemory.data}, as the keys are now. */
   growthBy(commands: Uint8Array): number;
+  /** Whether valid `commands` would make the store grow, counting its history and leases. */
+  addsData(commands: Uint8Array): boolean;
   /** The revision up to which the leader should propose to compact; null: nothing to do. */
   readonly compactionDue: number | null;
   /**

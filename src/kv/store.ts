@@ -23,7 +23,7 @@ import { Restoration, StoreImage } from "./images/mod.ts";
 import { answerLease, answerLeases } from "./lease_queries.ts";
 import { batchKeysMax, KeyBatch, noRow } from "./memory/mod.ts";
 import type { LeaseListener, LeaseTime } from "./leases.ts";
-import { growthBy } from "./growth.ts";
+import { addsData, growthBy } from "./growth.ts";
 import { type ImportedState, importState } from "./imported_state.ts";
 import { LongRead } from "./long_read.ts";
 import { answerCount, answerGet, answerHistory, isReadable } from "./queries.ts";
@@ -231,6 +231,10 @@ export class Store implements StateMachine {
         unreachable(decoded);
     }
     return "answered";
+  }
+
+  addsData(commands: Uint8Array): boolean {
+    return addsData(this.state, commands);
   }
 
   growthBy(commands: Uint8Array): number {

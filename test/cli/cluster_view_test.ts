@@ -48,7 +48,7 @@ test("a missing node makes it degraded, and is named", () => {
   expect([picture.health, picture.voters_active, picture.problems]).toEqual([
     "degraded",
     2,
-    ["node 1 does not answer at 127.0.0.1:5001: connection refused"],
+    ["node 1 does not respond at 127.0.0.1:5001: connection refused"],
   ]);
   expect(row(picture, 1)).toEqual({
     id: 1,
@@ -62,7 +62,7 @@ test("a missing node makes it degraded, and is named", () => {
     state: "unreachable",
     version: null,
   });
-  expect(statusText(picture, plain)).toContain("\n! node 1 does not answer at 127.0.0.1:5001: connection refused\n");
+  expect(statusText(picture, plain)).toContain("\n! node 1 does not respond at 127.0.0.1:5001: connection refused\n");
 });
 
 test("a node that the leader does not hear is cut off, whatever it thinks", () => {
@@ -73,7 +73,7 @@ test("a node that the leader does not hear is cut off, whatever it thinks", () =
   const picture = view([alone, follower(2), leader({ peers: [peer(1, { active: false }), peer(2)] })]);
   expect([picture.leader, picture.term, picture.health]).toEqual([3, 8, "degraded"]);
   expect([row(picture, 1)?.role, row(picture, 1)?.state]).toEqual(["leader", "cut_off"]);
-  expect(picture.problems).toEqual(["node 1 answers, but the leader does not hear it"]);
+  expect(picture.problems).toEqual(["node 1 responds to clients but not to the leader"]);
 });
 
 test("few lacking entries are on their way, many and probing are not", () => {
@@ -150,8 +150,8 @@ test("nodes that cannot hear each other because they were started in different w
   const { problems, health } = view([follower(1, { transport: udp }), follower(2, { transport: keyed }), leader()]);
   expect(health).toBe("degraded");
   expect(problems.slice(0, 2)).toEqual([
-    "nodes have different transports, and do not hear each other: udp (1), tcp (2, 3); start all with the same --transport",
-    "nodes have different cluster keys, and do not hear each other: none (1, 3), 0123abcd (2); give all the same --cluster-key-file",
+    "nodes have different transports and cannot communicate: udp (1), tcp (2, 3); start all with the same --transport",
+    "nodes have different cluster keys and cannot communicate: none (1, 3), 0123abcd (2); give all the same --cluster-key-file",
   ]);
   expect(view([follower(1), follower(2), leader()]).problems).toEqual([]);
 });

@@ -43,7 +43,7 @@ test("a healthy demo is called healthy; one failure from no quorum, and none, ar
     await demo.proa("demo up");
     const healthy = await demo.proa("doctor");
     expect([healthy.status, healthy.stdout]).toEqual([0, ""]);
-    expect(healthy.stderr).toMatch(/^healthy: 3 of 3 nodes answer, node \d leads\n$/);
+    expect(healthy.stderr).toMatch(/^healthy: 3 of 3 nodes respond, node \d leads\n$/);
     expect(await demo.json("doctor")).toMatchObject({ ok: true, findings: [] });
 
     await demo.proa("demo kill 2");
@@ -51,7 +51,7 @@ test("a healthy demo is called healthy; one failure from no quorum, and none, ar
     expect([one.status, one.stdout]).toEqual([
       7,
       expect.stringMatching(
-        /^warning {3}node 2 does not answer at .*; one more failure stops the cluster → proa demo up\n$/,
+        /^warning {3}node 2 does not respond at .*; one more failure stops the cluster → proa demo up\n$/,
       ),
     ]);
     await demo.proa("demo kill 3");

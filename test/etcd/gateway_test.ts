@@ -100,8 +100,10 @@ test("an answer that comes late begins before that, and is whole JSON", () =>
 test("balancers, scripts and Prometheus find what etcd has for them", () =>
   onEtcd(async (client) => {
     const get = (path: string): Promise<string> => ask(client, path, "", { method: "GET" });
-    expect(await get("/health")).toBe('200 {"health":"true"}');
-    expect(await get("/version")).toMatch(/^200 \{"etcdserver":"3\.4\.\d+","etcdcluster":"3\.4\.0"\}$/);
+    expect(await get("/health")).toBe('200 {"health":"true","reason":""}');
+    expect(await get("/version")).toMatch(
+      /^200 \{"etcdserver":"3\.6\.\d+","etcdcluster":"3\.6\.0","storage":"3\.6\.0"\}$/,
+    );
     expect(await get("/metrics")).toMatch(/^200 # HELP \w+/);
     expect(await get("/none")).toBe("404 404 page not found");
     expect(await ask(client, "/version", "")).toBe("405 Method Not Allowed");

@@ -3,6 +3,7 @@ import { describe, expect, test } from "bun:test";
 import { silenced, viewOf } from "../../src/ui/page/cluster_view.ts";
 import type { Sample } from "../../src/ui/page/shapes.ts";
 import { cut, leader, peer, sample, status } from "./samples.ts";
+import type { HealthStatus } from "../../src/lib/alarms.ts";
 
 const said = (seen: Sample, silentSince?: (id: number) => number | null): string => {
   const { level, verdict, sentence } = viewOf(seen, silentSince).health;
@@ -87,4 +88,20 @@ test("a link says in which direction it is broken", () => {
   };
   const { links } = viewOf(sample([status(1), leader([peer(1), peer(3)]), status(3)], { demo }));
   expect(links.map(({ a, b, fault }) => `${a}-${b} ${fault}`)).toEqual(["1-2 1→2 ✕ cut", "1-3 ", "2-3 +50 ms"]);
+});
+
+test("alarms and unavailable spaces change the verdict", () => {
+  const healthWith = (health: HealthStatus) =>
+    viewOf(sample([status(1), leader([peer(1), peer(3)], { health }), status(3)])).health;
+  const alarms = [{ kind: "NOSPACE", node: 3, message: "node 3 is low on disk space" }] as const;
+  expect(healthWith({ alarms, unavailable_spaces: [] })).toEqual({
+    level: "bad",
+    verdict: "Read-only",
+    sentence: "Alarm NOSPACE: node 3 is low on disk space.",
+  });
+  expect(healthWith({ alarms: [], unavailable_spaces: ["app"] })).toEqual({
+    level: "warn",
+    verdict: "Degraded",
+    sentence: "Space app has no leader.",
+  });
 });

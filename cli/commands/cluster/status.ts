@@ -1,4 +1,4 @@
-/** What the verbs of `proa cluster` do. */
+/** `proa cluster status`. */
 import { clientOf } from "../../client/client.ts";
 import { clusterView, silentLines } from "../../client/cluster_view.ts";
 import type { ClusterView, Health, NodeRow, Survey } from "../../client/cluster_view.ts";
@@ -7,7 +7,7 @@ import { endpointsOf } from "../../client/endpoints.ts";
 import { jsonLine, out, stdoutIsTerminal } from "../../output/output.ts";
 import type { Output, Style } from "../../output/output.ts";
 import { usageError } from "../../parser/usage_error.ts";
-import { survey } from "../../client/survey.ts";
+import { surveyAll } from "../../client/survey.ts";
 import { table } from "../../output/table.ts";
 import { sleep } from "../../../src/lib/sleep.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
@@ -28,8 +28,8 @@ export async function status(request: StatusRequest, context: Context): Promise<
   if (view.health === "unreachable") throw unreachable(found, request.check);
   context.output.result(view, () => statusText(view, context.output));
   if (request.check && view.health !== "healthy") {
-    throw new ProaError("CHECK_FAILED", `Cannot call the cluster healthy: ${words(view.health)}`, {
-      hint: "see proa cluster status, and proa demo status for a local cluster",
+    throw new ProaError("CHECK_FAILED", `The cluster is not healthy: ${words(view.health)}`, {
+      hint: "run proa doctor for causes and fixes",
     });
   }
 }
@@ -82,7 +82,7 @@ const lookMs = 5000;
 function look(context: Context): Promise<Survey> {
   const endpoints = endpointsOf(context);
   const deadline = performance.now() + (context.globals.timeoutMs ?? lookMs);
-  return survey(clientOf(context, { deadline }), endpoints);
+  return surveyAll(clientOf(context, { deadline }), endpoints);
 }
 
 function cells(node: NodeRow, output: Pick<Output, "paint">): readonly string[] {
@@ -107,6 +107,7 @@ function numberOrDash(value: number | null): string {
 const styleOfHealth: Readonly<Record<Health, Style>> = {
   healthy: "green",
   degraded: "yellow",
+  read_only: "red",
   no_leader: "red",
   no_quorum: "red",
   conflict: "red",
@@ -118,7 +119,7 @@ function words(name: string): string {
 }
 
 function unreachable({ silent }: Survey, check: boolean): ProaError {
-  return new ProaError(check ? "CHECK_FAILED" : "UNREACHABLE", "Cannot see the cluster: no endpoint answers", {
+  return new ProaError(check ? "CHECK_FAILED" : "UNREACHABLE", "Cannot reach the cluster: no endpoint answers", {
     hint: "start a cluster with proa demo, or name its service ports with --endpoints host:port,…",
     tried: silentLines(silent),
   });

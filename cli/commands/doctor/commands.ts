@@ -1,17 +1,18 @@
-/** `proa doctor`: what is wrong with a cluster, and what mends it. */
+/** The definition of `proa doctor`. */
 import { command } from "../../parser/command.ts";
 
 const doctor = command({
   path: ["doctor"],
-  summary: "Find what is wrong with the cluster and this machine, and name what mends it",
+  summary: "Diagnose the cluster and suggest fixes",
   description:
-    "Asks every node, needs neither leader nor quorum, and changes nothing; each node writes a small file to measure its disk. Prints a line a finding, the worst first, " +
-    "with the command that mends it. Exits with 7 when something is wrong; advice alone is no reason for that. docs/operating/doctor.md lists what is looked at.",
+    "Queries every node and prints one line per finding, most severe first, with a suggested command. Needs no " +
+    "leader or quorum and changes no data; each node writes a small temporary file to measure its disk. Exits with " +
+    "7 if there is a finding other than advice. docs/operating/doctor.md lists the checks.",
   args: {},
   options: {},
   examples: [
-    { command: "proa doctor", does: "before going to bed" },
-    { command: "proa doctor -e 10.0.0.1:5001 --timeout 3s", does: "a cluster elsewhere; one node is enough" },
+    { command: "proa doctor", does: "check the default cluster" },
+    { command: "proa doctor -e 10.0.0.1:5001 --timeout 3s", does: "check a remote cluster; one endpoint is enough" },
     { command: "proa doctor --json | jq -r '.findings[].message'", does: "for a script" },
   ],
   run: async (_input, context) => (await import("./run.ts")).runDoctor(context),

@@ -1,11 +1,11 @@
-/** Asks all nodes what the checks need to know. Ends in time: what is not told by then is unknown. */
+/** Collects the input of the checks from all nodes. Responses that miss the deadline count as unknown. */
 import { clientOf } from "../../client/client.ts";
 import { clusterView, leaderOf, silentLines, type ClusterView, type Survey } from "../../client/cluster_view.ts";
 import { demoServices, endpointsOf } from "../../client/endpoints.ts";
 import { parseMachineReport, type MachineReport } from "../../client/machine_report.ts";
 import { explainedByPorts } from "../../client/replicate_ports.ts";
 import { tlsPathsOf } from "../../client/security.ts";
-import { survey, type LocatedSurvey } from "../../client/survey.ts";
+import { surveyAll, type LocatedSurvey } from "../../client/survey.ts";
 import type { Context } from "../../context.ts";
 import { productVersion } from "../../version.ts";
 import type { HttpClient } from "../../../src/client/http/client.ts";
@@ -69,7 +69,7 @@ export async function examine(context: Context): Promise<Examination> {
   const client = clientOf(context);
   const look = async (afterMs: number): Promise<LocatedSurvey> => {
     await sleep(Math.min(afterMs, Math.max(0, (context.deadline - performance.now()) / 2)));
-    return survey(client, endpoints);
+    return surveyAll(client, endpoints);
   };
   const first = await look(0);
   let seen = first;
@@ -77,9 +77,13 @@ export async function examine(context: Context): Promise<Examination> {
   if (first.reports.length > 0) [machines, seen] = await Promise.all([machinesOf(client, first), look(againMs)]);
   else await refuseOtherPorts(first);
   // A busy node may miss one question, and an election ends soon.
-  const isUnsettled = leaderOf(seen.reports) === null || seen.reports.length < first.reports.length;
+  const isUnsettled =
+    leaderOf(seen.reports) === null ||
+    clusterView(seen).unavailable_spaces.length > 0 ||
+    seen.reports.length < first.reports.length;
   if (isUnsettled && first.reports.length > 0) seen = await look(electionMs);
   const leader = leaderOf(seen.reports);
+  const endpoint = (leader && seen.endpointOf.get(leader)) ?? [...seen.endpointOf.values()][0] ?? "";
   return {
     endpoints,
     reports: seen.reports,
@@ -89,8 +93,8 @@ export async function examine(context: Context): Promise<Examination> {
     machines,
     lagging: leader === null ? [] : laggingBehind(leader, leaderOf(first.reports)),
     roundTrips: roundTripsOf(first.reports, seen.reports),
-    spaces: leader === null ? [] : await spacesAt(client, seen.endpointOf.get(leader) ?? ""),
-    hasUsers: leader === null ? null : await hasUsers(client, seen.endpointOf.get(leader) ?? ""),
+    spaces: leader === null ? [] : await spacesAt(client, endpoint, leader),
+    hasUsers: leader === null ? null : await hasUsers(client, endpoint),
     here: machineId(),
     ownCertificate: await ownCertificateOf(context),
     version: productVersion,
@@ -110,7 +114,7 @@ async function ownCertificateOf(context: Context): Promise<Examination["ownCerti
 }
 
 async function refuseOtherPorts({ silent }: Survey): Promise<void> {
-  const error = new ProaError("UNREACHABLE", "Cannot see the cluster: no endpoint answers", {
+  const error = new ProaError("UNREACHABLE", "Cannot reach the cluster: no endpoint answers", {
     tried: silentLines(silent),
   });
   const explained = await explainedByPorts(error);
@@ -123,8 +127,8 @@ function laggingBehind(now: NodeReport, before: NodeReport | null): readonly Pee
   return now.peers.filter(({ match, active }) => active && match < before.last_index);
 }
 
-/** One without a leader is looked at again: it may have been made just now, or be electing one. */
-async function spacesAt(client: HttpClient, endpoint: string): Promise<readonly SpaceReport[]> {
+/** Older builds do not report unavailable spaces. There, a space without a leader gets time for an election. */
+async function spacesAt(client: HttpClient, endpoint: string, { health }: NodeReport): Promise<readonly SpaceReport[]> {
   const look = async (): Promise<readonly SpaceReport[]> => {
     const answer = await client.ask(endpoint, { method: "GET", path: "/v1/spaces" }, machineMs);
     const body = answer.kind === "answered" ? parseJson(answer.answer.body) : null;
@@ -132,7 +136,7 @@ async function spacesAt(client: HttpClient, endpoint: string): Promise<readonly 
     return spaces.filter(({ id }) => id !== 0).map(spaceReport);
   };
   const first = await look();
-  if (first.every(({ leader }) => leader !== null)) return first;
+  if (health !== undefined || first.every(({ leader }) => leader !== null)) return first;
   await sleep(electionMs);
   return look();
 }
@@ -166,7 +170,8 @@ async function machinesOf(
 ): Promise<ReadonlyMap<number, MachineReport>> {
   const told = await Promise.all(
     reports.map(async (report) => {
-      const endpoint = endpointOf.get(report) ?? "";
+      const endpoint = endpointOf.get(report);
+      if (endpoint === undefined) return [];
       const machine = await machineAt(client, endpoint);
       if (machine === null) return [];
       // Apart from the first question, whose answer would tell the time too late.

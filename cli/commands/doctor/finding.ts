@@ -1,8 +1,8 @@
-/** One thing that is wrong, as the checks say it. */
+/** A problem that a check has found. */
 
 /**
- * - `critical`: the cluster does not serve, or has lost what it promised.
- * - `warning`: it serves, and a failure or more load would be too much.
+ * - `critical`: the cluster is unavailable, has lost data, or has an alarm.
+ * - `warning`: the cluster is available but at risk.
  * - `advice`: it could be better; nothing is wrong.
  */
 export type Severity = "critical" | "warning" | "advice";
@@ -10,7 +10,7 @@ export type Severity = "critical" | "warning" | "advice";
 /** The JSON of `proa doctor`: field names are a contract. */
 export interface Finding {
   readonly severity: Severity;
-  /** The check that found it: a word that stays. */
+  /** The stable name of the check. */
   readonly check: string;
   /** The nodes that it is about; empty where it is about all, or about none. */
   readonly nodes: readonly number[];
@@ -18,7 +18,7 @@ export interface Finding {
   readonly here: boolean;
   /** A sentence without a full stop. */
   readonly message: string;
-  /** What mends it, to be typed; words in capitals are to be replaced. */
+  /** The suggested fix. Words in capitals are placeholders. */
   readonly command: string;
 }
 

@@ -1,4 +1,4 @@
-/** Command lines that mend, with what is known of the cluster in them; what only the operator knows stands in capitals. */
+/** Suggested commands. Words in capitals are placeholders. */
 import type { Examination } from "./examination.ts";
 import { quoteLine } from "../../../src/lib/shell_quote.ts";
 

@@ -1,4 +1,4 @@
-/** What `proa doctor` does: looks, lets each check say what it finds, and prints that. A new check is a new element of the list. */
+/** `proa doctor`: examines the cluster, runs each check, and prints the findings. */
 import type { Context } from "../../context.ts";
 import { agreementFindings } from "./checks/agreement.ts";
 import { certificateFindings } from "./checks/certificates.ts";
@@ -12,9 +12,11 @@ import { examine, type Examination } from "./examination.ts";
 import { ranked, type Finding, type Severity } from "./finding.ts";
 import type { Output, Style } from "../../output/output.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
+import { alarmFindings } from "./checks/alarms.ts";
 
-/** Pure: they look only at what was found out. Causes stand before what follows from them. */
+/** Pure functions. Causes come before their symptoms. */
 const checks: readonly ((found: Examination) => readonly Finding[])[] = [
+  alarmFindings,
   agreementFindings,
   quorumFindings,
   spaceFindings,
@@ -25,7 +27,7 @@ const checks: readonly ((found: Examination) => readonly Finding[])[] = [
   certificateFindings,
 ];
 
-/** All that is wrong, the worst first. */
+/** All findings, most severe first. */
 export function diagnose(found: Examination): readonly Finding[] {
   return ranked(checks.flatMap((check) => check(found)));
 }
@@ -48,17 +50,17 @@ export async function runDoctor(context: Context): Promise<void> {
   output.result(facts, () => findings.map((finding) => lineOf(finding, output)).join(""));
   const machines = [...found.machines.values()];
   if (found.hasUsers === true && machines.length > 0 && machines.every(({ start }) => start === null))
-    output.note("disks, certificates and settings of the nodes were not looked at: that needs the role root");
+    output.note("disks, certificates and settings of the nodes were not checked: that needs the role root");
   if (wrong.length > 0) {
     throw new ProaError(
       "CHECK_FAILED",
-      `Cannot call the cluster healthy: ${wrong.length} finding${wrong.length === 1 ? "" : "s"}`,
+      `The cluster is not healthy: ${wrong.length} finding${wrong.length === 1 ? "" : "s"}`,
       {
-        hint: "mend the first one, and run proa doctor again: others may follow from it",
+        hint: "fix the first finding and run proa doctor again; it may be the cause of the others",
       },
     );
   }
-  output.note(`healthy: ${reports.length} of ${view.nodes.length} nodes answer, node ${view.leader ?? "?"} leads`);
+  output.note(`healthy: ${reports.length} of ${view.nodes.length} nodes respond, node ${view.leader ?? "?"} leads`);
 }
 
 const styles: Record<Severity, Style> = { critical: "red", warning: "yellow", advice: "dim" };

@@ -3,6 +3,7 @@ import type { Caller } from "../../service/access/caller.ts";
 import { CorruptError, type ErrorCode, ProaError } from "../../lib/errors.ts";
 import { grpcCodes, type GrpcStatus } from "../../net/http2/mod.ts";
 import { reportInternalError } from "../../net/http/failure_boundary.ts";
+import { OutOfServiceError } from "../../service/alarms.ts";
 
 /** An error as a client of etcd gets it. */
 export class EtcdError extends Error implements GrpcStatus {
@@ -20,6 +21,7 @@ const { invalidArgument, notFound, failedPrecondition, outOfRange, resourceExhau
 /** Their codes and texts, without what all begin with. */
 const texts = {
   noSpace: [resourceExhausted, "mvcc: database space exceeded"],
+  corrupt: [grpcCodes.dataLoss, "corrupt cluster"],
   emptyKey: [invalidArgument, "key is not provided"],
   keyNotFound: [invalidArgument, "key not found"],
   valueProvided: [invalidArgument, "value is provided"],
@@ -104,6 +106,7 @@ const namesOfCodes: Partial<Record<ErrorCode, EtcdErrorName>> = {
 /** The status that ends a call of `user` with `error`; null for a bug, which no client should see as an answer. */
 export function statusOfError(error: unknown, user?: Caller): GrpcStatus | null {
   if (error instanceof EtcdError) return error;
+  if (error instanceof OutOfServiceError) return etcdError("corrupt");
   if (error instanceof CorruptError)
     return { code: grpcCodes.internal, message: `cannot read the message: ${error.message}` };
   if (!(error instanceof ProaError)) return null;

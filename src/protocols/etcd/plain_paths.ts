@@ -9,6 +9,7 @@ import { statusOfError } from "./errors.ts";
 import { errorAnswer, wrongMethod } from "./json_gateway.ts";
 import { etcdVersion, etcdClusterVersion } from "./maintenance_service.ts";
 import type { ContextOf } from "./rpc.ts";
+import { probes } from "./probes.ts";
 
 const json = { "content-type": "application/json" };
 const text = { "content-type": "text/plain; charset=utf-8" };
@@ -18,7 +19,10 @@ type Answer = (request: ServerRequest) => ServerResponse | Promise<ServerRespons
 export class PlainPaths {
   private readonly answers: ReadonlyMap<string, Answer> = new Map<string, Answer>([
     ["/version", () => new ServerResponse(JSON.stringify(versions), { headers: json })],
-    ["/health", () => this.health()],
+    ...[...probes].map(([path, probe]): [string, Answer] => [
+      path,
+      ({ url }) => probe(this.service, new URL(url).searchParams),
+    ]),
     ["/metrics", (request) => this.metrics(request)],
   ]);
 
@@ -31,12 +35,6 @@ export class PlainPaths {
     const found = this.answers.get(path);
     if (found === undefined) return new ServerResponse("404 page not found\n", { status: 404, headers: text });
     return request.method === "GET" || request.method === "HEAD" ? found(request) : wrongMethod("GET");
-  }
-
-  private health(): ServerResponse {
-    const isHealthy = this.service.node.view(0).ready;
-    const body = JSON.stringify({ health: String(isHealthy) });
-    return new ServerResponse(body, { status: isHealthy ? 200 : 503, headers: json });
   }
 
   /** Those of the service port, for the same clients. */

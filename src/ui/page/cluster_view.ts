@@ -1,6 +1,7 @@
 /** What the page makes of a sample: the state of each node and link, and whether the cluster is healthy. Pure, so that tests can ask it. */
 import type { LinkFault, NodeReply, NodeStatus, Peer, Sample } from "./shapes.ts";
 import * as texts from "./texts.ts";
+import { assess, type Assessment, unavailableText } from "../../lib/cluster_health.ts";
 
 export type NodeState = "leader" | "follower" | "learner" | "candidate" | "stale" | "paused" | "gone" | "removed";
 
@@ -61,20 +62,17 @@ export interface ClusterView {
 export function viewOf(sample: Sample, silentSince: (id: number) => number | null = () => null): ClusterView {
   const all = sample.nodes.flatMap(({ status }) => status ?? []);
   const statuses = all.filter(({ role }) => role !== "none");
-  const leading = statuses.filter(({ role }) => role === "leader").toSorted((a, b) => b.term - a.term)[0] ?? null;
-  // The configuration of the node that has come furthest is the newest.
-  const newest =
-    leading ?? statuses.toSorted((a, b) => b.term - a.term || b.commit_index - a.commit_index)[0] ?? all[0] ?? null;
+  const assessment = assess(all);
+  const leading = assessment.leader;
+  const newest = assessment.authority ?? all[0] ?? null;
   const voters = newest?.members.voters ?? sample.nodes.map(({ id }) => id);
   const ids = new Set([...voters, ...(newest?.members.learners ?? []), ...(newest?.members.outgoing ?? [])]);
   const replies = sample.nodes.filter(({ id, status }) => ids.has(id) || (status !== null && status.role !== "none"));
   const nodes = replies.map((reply) => nodeOf(reply, { sample, leading, voters, silentSince }));
-  const isUp = ({ state, peer, status }: NodeView): boolean =>
-    leading === null ? status !== null : state === "leader" || peer?.active === true;
-  const up = nodes.filter((node) => node.isVoter && isUp(node)).length;
+  const up = assessment.activeVoters.length;
   const quorum = Math.floor(voters.length / 2) + 1;
   const links = linksOf(nodes, sample.demo?.links ?? []);
-  const isLed = leading !== null && up >= quorum;
+  const isLed = leading !== null && assessment.verdict !== "no_quorum";
   return {
     space: sample.space,
     name: newest?.cluster ?? "proa",
@@ -86,7 +84,7 @@ export function viewOf(sample: Sample, silentSince: (id: number) => number | nul
     voters,
     quorum,
     up,
-    health: healthOf({
+    health: healthOf(assessment, {
       nodes,
       leader: isLed ? leading.node_id : null,
       voters,
@@ -230,7 +228,19 @@ interface Condition extends Pick<ClusterView, "nodes" | "leader" | "voters" | "q
   readonly at: number;
 }
 
-function healthOf(condition: Condition): Health {
+/** Puts the verdict of the health model into words. */
+function healthOf({ verdict, alarms, unavailableSpaces }: Assessment<NodeStatus>, condition: Condition): Health {
+  const health = quorumHealth(condition);
+  const problems = alarms.map(({ kind, message }) => `Alarm ${kind}: ${message}.`);
+  if (unavailableSpaces.length > 0) problems.push(`${texts.capital(unavailableText(unavailableSpaces))}.`);
+  const sentence = problems.join(" ");
+  if (verdict === "read_only") return { level: "bad", verdict: "Read-only", sentence };
+  if (verdict !== "degraded" || health.level !== "ok")
+    return { ...health, sentence: `${health.sentence} ${sentence}`.trim() };
+  return { level: "warn", verdict: "Degraded", sentence: sentence || "A member does not respond or cannot replicate." };
+}
+
+function quorumHealth(condition: Condition): Health {
   const { nodes, leader, voters, quorum, up } = condition;
   if (leader === null) return unledHealth(condition);
   const leads = `Node ${String(leader)} leads`;

@@ -1,4 +1,5 @@
 /** What the nodes answer, as far as the page reads it; `GET /v1/openapi.json` describes the whole. */
+import type { HealthStatus } from "../../lib/alarms.ts";
 
 /** `none`: the node does not have the space. */
 export type Role = "follower" | "preCandidate" | "candidate" | "leader" | "none";
@@ -25,6 +26,7 @@ export interface NodeStatus {
   readonly peers: readonly Peer[];
   /** Missing on nodes of older builds, as is `load`. */
   readonly terms?: readonly { readonly index: number; readonly term: number }[];
+  readonly health?: HealthStatus;
   readonly load?: { readonly reads: number; readonly commits: readonly number[] };
 }
 

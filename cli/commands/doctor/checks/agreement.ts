@@ -1,4 +1,4 @@
-/** What must be, or should be, the same on all nodes, and is not. */
+/** Settings and versions that differ between nodes. */
 import type { NodeReport } from "../../../../src/client/node_status.ts";
 import type { Examination } from "../examination.ts";
 import { nodesText, type Finding, type Severity } from "../finding.ts";
@@ -21,7 +21,7 @@ const shared: readonly Shared[] = [
     severity: "critical",
     of: ({ transport }) => transport.kind,
     many: "transports",
-    so: "they do not hear each other",
+    so: "they cannot communicate",
     mend: (found, { id, usual }) => restartWith(found, id, `--transport ${usual}`),
   },
   {
@@ -29,7 +29,7 @@ const shared: readonly Shared[] = [
     severity: "critical",
     of: ({ transport }) => transport.key ?? "none",
     many: "cluster keys",
-    so: "they do not hear each other",
+    so: "they cannot communicate",
     mend: (found, { id, usual }) =>
       restartWith(
         found,
@@ -53,7 +53,7 @@ const shared: readonly Shared[] = [
       return timeout === undefined ? null : `${timeout} ms`;
     },
     many: "election timeouts",
-    so: "those with the shortest start most elections",
+    so: "the nodes with the shortest timeout start most elections",
     mend: (found, { id, usual }) => restartWith(found, id, `--election-timeout ${usual.replace(" ", "")}`),
   },
 ];

@@ -1,4 +1,4 @@
-/** Clocks that differ. proa keeps its promises all the same: it is logs, certificates and tokens that go by them. */
+/** Clock skew. It does not affect consensus, but logs, certificates and tokens depend on the time of day. */
 import type { Examination } from "../examination.ts";
 import { nodesText, type Finding } from "../finding.ts";
 
@@ -25,7 +25,7 @@ export function clockFindings({ machines, here }: Examination): readonly Finding
     const offMs = (group[0]?.aheadMs ?? 0) - usual;
     const which = nodes.length === 0 ? "this machine" : nodesText(nodes);
     const seconds = Math.round(Math.abs(offMs) / 100) / 10;
-    const message = `the clock of ${which} is ${seconds} s ${offMs > 0 ? "ahead of" : "after"} the others: times in logs mislead, and certificates and tokens may be refused`;
+    const message = `the clock of ${which} is ${seconds} s ${offMs > 0 ? "ahead of" : "behind"} the others: log timestamps are wrong, and certificates and tokens may be rejected`;
     const isHere = nodes.length === 0 || group.every(({ machine }) => machine !== null && machine === here);
     return { severity: "warning", check: "clocks", nodes, here: isHere, message, command: "timedatectl set-ntp true" };
   });

@@ -1,16 +1,19 @@
-/** Nodes that take part and do not keep up, or can never. */
+/** Followers that lag or cannot catch up. */
 import type { Examination } from "../examination.ts";
 import type { Finding } from "../finding.ts";
 
-export function followerFindings({ leader, lagging, reports }: Examination): readonly Finding[] {
-  const stuck = (leader?.peers ?? []).flatMap(({ id, state }) => stuckFinding({ id, state, reports }));
+export function followerFindings({ leader, lagging, reports, view }: Examination): readonly Finding[] {
+  const hasAlarm = (id: number): boolean => view.alarms.some(({ kind, node }) => kind === "ROLLBACK" && node === id);
+  const stuck = (leader?.peers ?? [])
+    .filter(({ id }) => !hasAlarm(id))
+    .flatMap(({ id, state }) => stuckFinding({ id, state, reports }));
   const named = new Set(stuck.flatMap(({ nodes }) => nodes));
   const late = lagging.filter(({ id }) => !named.has(id));
   return [
     ...stuck,
     ...late.map(({ id, lag, state }): Finding => {
-      const how = state === "snapshot" ? "receives a snapshot, since the log no longer has what it needs" : "lags";
-      const message = `node ${id} ${how}: it lacks ${lag} ${lag === 1 ? "entry" : "entries"} of the leader's log`;
+      const how = state === "snapshot" ? "is receiving a snapshot" : "is lagging";
+      const message = `node ${id} ${how}: it is ${lag} ${lag === 1 ? "entry" : "entries"} behind the leader`;
       return {
         severity: "warning",
         check: "lag",
@@ -29,7 +32,7 @@ interface Peer {
   readonly reports: Examination["reports"];
 }
 
-/** A follower that more time does not help. */
+/** A follower that will not recover by itself. */
 function stuckFinding({ id, state, reports }: Peer): readonly Finding[] {
   const about = { severity: "critical", nodes: [id], here: false } as const;
   const ids = reports[0]?.servers.map((server) => server.id) ?? [];
@@ -40,7 +43,7 @@ function stuckFinding({ id, state, reports }: Peer): readonly Finding[] {
         {
           ...about,
           check: "disk",
-          message: `node ${id} no longer counts: its disk lost what it had acknowledged`,
+          message: `node ${id} is excluded from the quorum: its disk lost acknowledged entries`,
           command: replace,
         },
       ];
@@ -49,7 +52,7 @@ function stuckFinding({ id, state, reports }: Peer): readonly Finding[] {
         {
           ...about,
           check: "disk",
-          message: `node ${id} no longer counts: it runs on another data directory than the one that the cluster knows it by`,
+          message: `node ${id} is excluded from the quorum: it was started on the wrong data directory`,
           command: replace,
         },
       ];
@@ -59,7 +62,7 @@ function stuckFinding({ id, state, reports }: Peer): readonly Finding[] {
         {
           ...about,
           check: "versions",
-          message: `node ${id} runs a build that is too old to go on: ${reason}`,
+          message: `node ${id} runs a build that is too old to read the log: ${reason}`,
           command: "proa node stop --data DIRECTORY, then start it with the build of the others",
         },
       ];

@@ -1,4 +1,4 @@
-/** Whether the cluster decides, and how many failures it is away from not doing so. */
+/** Whether the cluster has a quorum, and how many more failures it tolerates. */
 import type { NodeRow } from "../../../client/cluster_view.ts";
 import type { Examination } from "../examination.ts";
 import type { Finding } from "../finding.ts";
@@ -28,11 +28,11 @@ function votersFinding(found: Examination, missing: readonly NodeRow[]): readonl
   const reasons = missing.map((node) => `node ${node.id} ${reasonOf(found, node)}`).join("; ");
   const command = mendMissing(found, missing);
   if (active < quorum) {
-    const message = `no quorum: ${active} of ${voters} voters take part, and ${quorum} are needed to read and write; ${reasons}`;
+    const message = `no quorum: ${active} of ${voters} voters are active, and ${quorum} are needed to read and write; ${reasons}`;
     return [{ ...common, severity: "critical", nodes, message, command }];
   }
   if (view.leader === null) {
-    const message = "no leader: a majority answers, and elects none; its nodes may not reach each other";
+    const message = "no leader: a majority responds but has not elected one; check the connections between nodes";
     return [{ ...common, severity: "critical", nodes: [], message, command: "proa cluster status --watch" }];
   }
   if (missing.length > 0) {
@@ -49,8 +49,8 @@ function tooFew({ view, reports }: Examination): Finding {
   const id = Math.max(0, ...(reports[0]?.servers ?? []).map((server) => server.id)) + 1;
   const message =
     voters === 1
-      ? "the cluster has one voter: it stops when that fails; three survive the loss of one"
-      : "the cluster has two voters: it stops when either fails; three survive the loss of one";
+      ? "the cluster has one voter: it tolerates no failure; three voters tolerate one"
+      : "the cluster has two voters: it stops when either fails; three voters tolerate one failure";
   const command = `proa cluster add ${id} HOST:PORT`;
   return { ...common, severity: voters === 1 ? "advice" : "warning", nodes: [], message, command };
 }
@@ -60,9 +60,9 @@ function isMissing(state: NodeRow["state"]): boolean {
 }
 
 function reasonOf({ silent }: Examination, { state, service }: NodeRow): string {
-  if (state === "cut_off") return "answers, but the leader does not hear it";
+  if (state === "cut_off") return "responds to clients but not to the leader";
   const reason = silent.find(({ endpoint }) => endpoint === service)?.reason;
-  return `does not answer at ${service}${reason === undefined ? "" : ` (${reason})`}`;
+  return `does not respond at ${service}${reason === undefined ? "" : ` (${reason})`}`;
 }
 
 function absent(found: Examination, node: NodeRow): Finding {
@@ -93,7 +93,7 @@ function isSilent({ silent }: Examination, { service }: NodeRow): boolean {
 
 function noAnswer(found: Examination): Finding {
   const reasons = found.silent.map(({ endpoint, reason }) => `${endpoint}: ${reason}`).join("; ");
-  const message = `no node answers (${reasons})`;
+  const message = `no node responds (${reasons})`;
   const command = found.isDemo ? "proa demo up" : "proa node start --config FILE";
   return { ...common, severity: "critical", nodes: [], message, command };
 }

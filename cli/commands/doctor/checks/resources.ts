@@ -1,4 +1,4 @@
-/** What nodes lack on their machines: a quick disk, room on it, file descriptors. */
+/** Slow disks, low disk space, and too few file descriptors. */
 import type { MachineReport } from "../../../client/machine_report.ts";
 import { syncMsMax, type Examination } from "../examination.ts";
 import { bytesText } from "../../../output/bytes_text.ts";
@@ -55,7 +55,7 @@ function isSlow([, { syncMs }]: Known): boolean {
 
 function slowDisk(found: Examination, { nodes, here, text }: Group): Finding {
   const times = nodes.map((id) => found.machines.get(id)?.syncMs ?? 0);
-  const message = `the disk of ${text} is slow: ${Math.round(Math.max(...times))} ms for a small write with its fsync, which every put waits for`;
+  const message = `the disk of ${text} is slow: ${Math.round(Math.max(...times))} ms per fsync, and every write waits for one`;
   const directory = quoteLine([found.machines.get(nodes[0] ?? 0)?.start?.directory ?? "DIRECTORY"]);
   const command = `proa node stop --data ${directory} && mv ${directory} FASTER_DISK, then start it there`;
   return { severity: "warning", check: "fsync", nodes, here, message, command };
@@ -69,7 +69,7 @@ function isFull([, { disk }]: Known): boolean {
 
 function fullDisk(_found: Examination, { nodes, here, machine, text }: Group): Finding {
   const { availableBytes = 0, sizeBytes = 0 } = machine.disk ?? {};
-  const message = `the disk of ${text} has ${bytesText(availableBytes)} of ${bytesText(sizeBytes)} left: a node stops when it is full`;
+  const message = `the disk of ${text} has ${bytesText(availableBytes)} of ${bytesText(sizeBytes)} free: writes are rejected when it is nearly full`;
   const directory = quoteLine([machine.start?.directory ?? "DIRECTORY"]);
   const command = `du -xh --max-depth=3 "$(stat -c %m ${directory})" | sort -h | tail`;
   return { severity: "warning", check: "space", nodes, here, message, command };
@@ -82,7 +82,7 @@ function lacksDescriptors([, { descriptors }]: Known): boolean {
 
 function fewDescriptors(found: Examination, { nodes, here, machine, text }: Group): Finding {
   const { open = 0, max = 0 } = machine.descriptors ?? {};
-  const message = `${text} may open ${max} files and connections, and has ${open}: clients beyond that are refused`;
+  const message = `${text} uses ${open} of ${max} file descriptors: further clients are rejected at the limit`;
   const command = restartWith(found, nodes[0] ?? 0, "ulimit -n 65536 && proa node start …");
   return { severity: "warning", check: "descriptors", nodes, here, message, command };
 }

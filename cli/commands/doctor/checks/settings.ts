@@ -1,4 +1,4 @@
-/** Settings with which a cluster loses or gives away what it should keep. A demo on this machine is let be. */
+/** Settings that can lose or expose data. Local demos are exempt. */
 import type { MachineReport, StartReport } from "../../../client/machine_report.ts";
 import type { Examination } from "../examination.ts";
 import { nodesText, type Finding } from "../finding.ts";
@@ -26,18 +26,18 @@ const rules: readonly Rule[] = [
   {
     applies: ({ id }, { reports }) => reports.some((node) => node.node_id === id && node.accepts_strangers === true),
     says: (nodes) =>
-      `who reaches the replicate port of ${nodes} can read and change all data: it has neither certificates nor a cluster key`,
+      `anyone who can reach the replicate port of ${nodes} can read and change all data: it has neither certificates nor a cluster key`,
     mend: () => "openssl rand -hex 32 > cluster.key, then start all nodes with --cluster-key-file cluster.key",
   },
   {
     applies: ({ start }, { hasUsers }) => isOpen(start.service) && !start.needsCertificate && hasUsers === false,
     says: (nodes) =>
-      `who reaches the service port of ${nodes} can read and change all keys: clients need neither a certificate nor a user`,
+      `anyone who can reach the service port of ${nodes} can read and change all keys: clients need neither a certificate nor a user`,
     mend: () => "proa user add root && proa auth enable",
   },
   {
     applies: ({ start }) => start.takesFaults && isOpen(start.service),
-    says: (nodes) => `${nodes} can be told to break links: --allow-faults is for tests`,
+    says: (nodes) => `${nodes} has fault injection enabled: --allow-faults is for tests`,
     mend: (found, id) => restartWith(found, id, "(without --allow-faults)"),
   },
   {
@@ -53,7 +53,7 @@ const rules: readonly Rule[] = [
   {
     applies: ({ id, start }, { roundTrips }) =>
       isOpen(start.replicate) && (roundTrips.get(id) ?? 0) > start.electionTimeoutMs / 4, // on one machine that is load, which passes
-    says: (nodes) => `the election timeout is short for the way to ${nodes}: it should be ten round trips`,
+    says: (nodes) => `the election timeout is too short for the latency to ${nodes}: it should be ten round trips`,
     mend: (found, id) => restartWith(found, id, "--election-timeout 2s --heartbeat 200ms"),
   },
 ];

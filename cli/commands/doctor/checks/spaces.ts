@@ -1,35 +1,37 @@
-/** Whether each space serves, and has room: one can be without a leader while the cluster has one. */
+/** Spaces that have no leader or are close to their quota. */
 import { bytesText } from "../../../output/bytes_text.ts";
-import type { SpaceReport } from "../examination.ts";
+import type { Examination, SpaceReport } from "../examination.ts";
 import type { Finding } from "../finding.ts";
+import { unavailableText } from "../../../../src/lib/cluster_health.ts";
 
 const common = { nodes: [], here: false } as const;
 
 /** From this share of its quota on a space is called nearly full. */
 const nearlyFull = 0.9;
-/** So many are named, where many have the same trouble. */
-const namesMax = 5;
 
-export function spaceFindings({ spaces }: { readonly spaces: readonly SpaceReport[] }): readonly Finding[] {
-  const unled = spaces.filter(({ leader }) => leader === null);
+export function spaceFindings({
+  spaces,
+  view,
+  leader,
+}: Pick<Examination, "spaces" | "view" | "leader">): readonly Finding[] {
+  const onOlderBuild = leader?.health === undefined ? spaces.filter((space) => space.leader === null) : [];
+  const unavailable = [...view.unavailable_spaces, ...onOlderBuild.map(({ name }) => name)];
   const full = spaces.filter(({ bytes, quota }) => quota !== null && (bytes ?? 0) >= nearlyFull * quota);
-  return [...unledFinding(unled), ...full.map(quotaFinding)];
+  return [...unavailableFinding(unavailable), ...full.map(quotaFinding)];
 }
 
-function unledFinding(unled: readonly SpaceReport[]): readonly Finding[] {
-  const [first] = unled;
+function unavailableFinding(names: readonly string[]): readonly Finding[] {
+  const [first] = names;
   if (first === undefined) return [];
-  const names = unled.slice(0, namesMax).map(({ name }) => name);
-  const more = unled.length > namesMax ? ` and ${unled.length - namesMax} more` : "";
-  const message = `no leader in ${unled.length === 1 ? "the space" : "the spaces"} ${names.join(", ")}${more}: too few of ${unled.length === 1 ? "its" : "their"} voters reach each other`;
-  const command = `proa cluster status --space ${first.name}`;
+  const message = `${unavailableText(names)}: too few voters can reach each other`;
+  const command = `proa cluster status --space ${first}`;
   return [{ ...common, check: "spaces", severity: "critical", message, command }];
 }
 
 function quotaFinding({ name, bytes, quota }: SpaceReport): Finding {
   const [size, most] = [bytes ?? 0, quota ?? 0];
   const share = Math.floor((100 * size) / most);
-  const message = `the space ${name} has ${share} % of its quota of ${bytesText(most)}: when it is full it refuses what adds to it`;
+  const message = `the space ${name} uses ${share}% of its quota of ${bytesText(most)}: puts are rejected when it is full`;
   return {
     ...common,
     check: "quota",

@@ -1,0 +1,62 @@
+/** etcd's HTTP probes: `/health`, `/livez` and `/readyz`, with their query parameters and per-check paths. */
+import { ServerResponse } from "../../net/http/response.ts";
+import { unreadyReason } from "../../service/cluster/readiness.ts";
+import type { ServiceContext } from "../../service/context.ts";
+import { etcdAlarms } from "./alarms.ts";
+
+/** Each check returns why it fails, or null. */
+type Checks = Readonly<Record<string, (service: ServiceContext) => string | null>>;
+type Probe = (service: ServiceContext, query: URLSearchParams) => ServerResponse;
+
+/** The store is in memory, so a node that responds is live. A restart would not repair a quarantined node. */
+const liveChecks: Checks = { serializable_read: () => null };
+
+const readyChecks: Checks = {
+  data_corruption: ({ node }) => (node.health.outOfService === null ? null : "alarm activated: CORRUPT"),
+  serializable_read: ({ node }) => node.health.outOfService?.message ?? null,
+  linearizable_read: unreadyReason,
+  non_learner: ({ node }) => (node.status(0).members.learners.includes(node.id) ? "not supported for learner" : null),
+};
+
+/** By path. */
+export const probes: ReadonlyMap<string, Probe> = new Map([
+  ["/health", health],
+  ...probesOf("/livez", liveChecks),
+  ...probesOf("/readyz", readyChecks),
+]);
+
+function health(service: ServiceContext, query: URLSearchParams): ServerResponse {
+  const { node } = service;
+  // Only the corrupt member stops serving, so its alarm does not make the other members unhealthy.
+  const alarm = etcdAlarms(node).find(
+    ({ type, member }) => !query.getAll("exclude").includes(type) && (type === "NOSPACE" || member === node.id),
+  );
+  const lacksLeader = query.get("serializable") !== "true" && unreadyReason(service) !== null;
+  const reason = alarm !== undefined ? `ALARM ${alarm.type}` : lacksLeader ? "RAFT NO LEADER" : "";
+  return new ServerResponse(JSON.stringify({ health: String(reason === ""), reason }), {
+    status: reason === "" ? 200 : 503,
+    headers: { "content-type": "application/json" },
+  });
+}
+
+function probesOf(path: string, checks: Checks): readonly (readonly [string, Probe])[] {
+  const single = Object.entries(checks).map(
+    ([name, check]) => [`${path}/${name}`, probeOf({ [name]: check })] as const,
+  );
+  return [[path, probeOf(checks)], ...single];
+}
+
+function probeOf(checks: Checks): Probe {
+  return (service, query) => {
+    const results = Object.entries(checks)
+      .filter(([name]) => !query.getAll("exclude").includes(name))
+      .map(([name, check]) => ({ name, error: check(service) }));
+    const lines = results.map(({ name, error }) =>
+      error === null ? `[+]${name} ok\n` : `[-]${name} failed: ${error}\n`,
+    );
+    const headers = { "content-type": "text/plain; charset=utf-8" };
+    if (results.some(({ error }) => error !== null))
+      return new ServerResponse(lines.join(""), { status: 503, headers });
+    return new ServerResponse(`${query.has("verbose") ? lines.join("") : ""}ok\n`, { headers });
+  };
+}
