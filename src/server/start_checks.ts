@@ -45,10 +45,3 @@ export function warnOfOpenDoor(replicate: HostPort, logger: Logger): void {
   const reason = "without --cluster-key-file everybody who reaches the replicate port can read and change all data";
   logger.log("warn", "no cluster key", { replicate: formatHostPort(replicate), reason });
 }
-
-/** Bun takes the SQLite of macOS, in which even `fullfsync` only puts writes in order and does not wait for the drive. */
-export function warnOfWeakSync(logger: Logger): void {
-  const reason =
-    "the SQLite of macOS does not wait until the drive has written: a power cut may take the newest writes";
-  logger.log("warn", "weak durability", { reason, hint: "see docs/reference/runtimes.md, Durability on macOS" });
-}

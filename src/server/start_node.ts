@@ -19,7 +19,9 @@ import { newNode, newTransport, clusterIdOf } from "./new_node.ts";
 import { reportUnreachablePeers, waitForName } from "./reachability.ts";
 import type { Membership, SecureNode } from "./secure_node.ts";
 import type { NodeSettings, Surroundings } from "./settings.ts";
-import { refuseNowhere, refuseOtherMembers, warnOfOpenDoor, warnOfWeakSync } from "./start_checks.ts";
+import { refuseNowhere, refuseOtherMembers, warnOfOpenDoor } from "./start_checks.ts";
+import { GuardedTransport } from "../health/mod.ts";
+import { monitorHealth } from "./monitor_health.ts";
 
 export type { NodeSettings, TransportSettings } from "./settings.ts";
 
@@ -52,7 +54,7 @@ export async function startNode(settings: NodeSettings, around: Surroundings): P
   const peerTls = secure?.peers ?? null;
   const transport = newTransport(settings, { clusterId: identity.clusterId, listen, key, tls: peerTls }, around);
   const breakable = await breakableBy(settings, transport, around);
-  const carrier = breakable?.transport ?? transport;
+  const carrier = new GuardedTransport(breakable?.transport ?? transport);
   running.defer(() => {
     carrier.close();
   });
@@ -67,6 +69,7 @@ export async function startNode(settings: NodeSettings, around: Surroundings): P
   running.defer(() => {
     node.stop();
   });
+  running.defer(monitorHealth(node, settings, { storage, transport: carrier, logger }));
   refuseOtherMembers(node, settings);
   if (logger.wantsDebug === true) logEvents(node, logger);
   breakable?.listen((links) => {
@@ -77,7 +80,6 @@ export async function startNode(settings: NodeSettings, around: Surroundings): P
   if (peers().length > 0) secure?.tls.credentials.verify();
   await around.beforeListening?.(node);
   if (isOpen) warnOfOpenDoor(listen(), logger);
-  if (process.platform === "darwin" && runtime.name === "bun") warnOfWeakSync(logger);
   const discovery = new PeerDiscovery(node, settings.join?.servers ?? [], (others) => {
     transport.setPeers(others.map((server) => ({ id: server.id, ...parseAddress(server).replicate })));
   });

@@ -15,3 +15,6 @@ export { createRestoredDirectory, type RestoredGroup } from "./restored_director
 export { DigestCheck, SavedSnapshot, SavedSnapshotEncoder, type SavedFacts } from "./saved_snapshot.ts";
 export { openSnapshotFiles } from "./snapshot_files.ts";
 export * from "./snapshots.ts";
+export { DiskSpace } from "./disk_space.ts";
+export { type Quarantine, readQuarantine, writeQuarantine } from "./quarantine.ts";
+export { ReplicaRepair } from "./replica_repair.ts";

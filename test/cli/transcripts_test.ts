@@ -34,6 +34,7 @@ const elsewhere: Readonly<Record<string, readonly [file: string, words: string]>
   "demo cut": ["ui_test.ts", "demo cut"],
   ui: ["ui_test.ts", 'json("ui'],
   "demo down": ["local_demo.ts", "demo down"],
+  "node repair": ["../long/alarms_test.ts", "proa node repair"],
   "node recover": ["recover_test.ts", "proa node recover"],
   "node reset-password": ["provisioning_test.ts", "proa node reset-password"],
   "token create": ["provisioning_test.ts", "proa token create"],

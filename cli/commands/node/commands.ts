@@ -139,7 +139,23 @@ const resetPassword = command({
   run: async ({ options }, context) => (await import("./reset_password.ts")).resetPassword(options, context),
 });
 
-export const nodeCommands = [start, stop, status, recover, resetPassword] as const;
+const repair = command({
+  path: ["node", "repair"],
+  summary: "Replace the data of a corrupt or rolled-back node by a copy from the cluster",
+  description:
+    "Stops the node if it is running, and replaces its log and snapshots by current snapshots from the other nodes. " +
+    "The node keeps its id and certificates, and the old data is copied to the subdirectory before-repair. " +
+    "Every other voter must respond. Start the node afterwards.",
+  args: {},
+  options: { data: needed("data", "directory", pathText, "the data directory of the node to repair") },
+  examples: [
+    { command: "proa node repair --data ./n3", does: "after a CORRUPT or ROLLBACK alarm" },
+    { command: "proa node repair --data /var/lib/proa -e 10.0.0.1:5001", does: "with the address of a healthy node" },
+  ],
+  run: async ({ options }, context) => (await import("./repair.ts")).repairNode(options, context),
+});
+
+export const nodeCommands = [start, stop, status, repair, recover, resetPassword] as const;
 
 /** An option that must be given. */
 function needed<T>(name: string, placeholder: string, parse: Parse<T>, description: string): OptionSpec<T> {

@@ -163,10 +163,18 @@ function tlsOf(values: NodeValues): NodeTlsSettings | null {
   });
 }
 
-function limitsOf({ electionTimeout, heartbeat, snapshotEntries, snapshotSize, memory }: NodeValues): NodeLimits {
+function limitsOf({
+  electionTimeout,
+  heartbeat,
+  snapshotEntries,
+  snapshotSize,
+  memory,
+  memoryLimit,
+}: NodeValues): NodeLimits {
   return {
     ...defaultLimits,
     ...(memory === "small" ? smallMemoryLimits : {}),
+    ...(memoryLimit !== undefined && { memoryLimitBytes: memoryLimit }),
     electionTimeoutMs: electionTimeout,
     heartbeatMs: heartbeat,
     snapshotEntries,

@@ -7,6 +7,7 @@ import type { NodeSettingValues } from "../../config/node_settings.ts";
 import type { Context } from "../../context.ts";
 import { readIdentity } from "../../../src/storage/mod.ts";
 import type { TypedAlone } from "./run.ts";
+import { memoryLimit } from "../../../src/runtime/memory_limit.ts";
 
 interface StartRequest extends NodeSettingValues, TypedAlone {
   readonly config: string | undefined;
@@ -17,11 +18,13 @@ export async function startNodeWith(options: StartRequest, context: Context): Pr
   const atStart = valuesOf(sourcedSettings(sources));
   if (atStart.data !== undefined) refuseUnreadableFiles(atStart.data);
   const values = resolveNode({ ...sources, ownerOf: readIdentity, inherit: inheritSettings });
-  context.runtime.prepareToServe(values.memory); // may begin anew: what is loaded by now is loaded twice
+  // With normal settings, the allocator keeps hundreds of megabytes of freed memory under load.
+  const memory = (values.memoryLimit ?? memoryLimit()) < 2 ** 30 ? "small" : values.memory;
+  context.runtime.prepareToServe(memory); // may begin anew: what is loaded by now is loaded twice
   const { runNode } = await import("./run.ts");
   const read = async (): Promise<typeof atStart> =>
     valuesOf(sourcedSettings({ ...sources, file: await configFile(options, context) }));
-  return runNode(values, { ...options, configuration: { atStart, read } }, context);
+  return runNode({ ...values, memory }, { ...options, configuration: { atStart, read } }, context);
 }
 
 /** What reads configuration files is large: only nodes that have one load it. */

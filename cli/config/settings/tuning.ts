@@ -53,9 +53,20 @@ export const tuningSettings = {
     option: option(
       "use",
       choice(...memoryUses),
-      "normal, or small: for machines that have little, at the price of speed under load",
+      "normal, or small to trade throughput for memory; always small if the memory limit is below 1GiB",
       { defaultText: "normal" },
     ),
     toml: (value) => value,
+  }),
+  memoryLimit: setting({
+    key: "memory_limit",
+    shape: { kind: "text" },
+    sample: "2GiB",
+    option: option(
+      "size",
+      byteSize,
+      "reject writes before the process needs this much memory; default: the limit of the container, or all memory",
+    ),
+    toml: (bytes) => String(bytes),
   }),
 } as const;

@@ -1,0 +1,35 @@
+/** Connects a node's health monitor to the real disk, memory and clock. */
+import { randomInt } from "node:crypto";
+import process from "node:process";
+import { type GuardedTransport, HealthMonitor } from "../health/mod.ts";
+import type { Logger } from "../lib/logger.ts";
+import type { Node } from "../node/mod.ts";
+import { memoryLimit } from "../runtime/memory_limit.ts";
+import { systemClock } from "../runtime/system_clock.ts";
+import { DiskSpace, type GroupCommitStorage, readQuarantine, writeQuarantine } from "../storage/mod.ts";
+import type { NodeSettings } from "./settings.ts";
+
+interface Parts {
+  readonly storage: GroupCommitStorage;
+  readonly transport: GuardedTransport;
+  readonly logger: Logger;
+}
+
+/** Must be called before the node's first turn. Returns a function that stops the monitor. */
+export function monitorHealth(node: Node, settings: NodeSettings, { storage, transport, logger }: Parts): () => void {
+  const { data } = settings;
+  const monitor = new HealthMonitor(node, {
+    transport,
+    logger,
+    clock: systemClock,
+    process: randomInt(2 ** 47),
+    disk: new DiskSpace(data),
+    shrinkLog: (copyBytesMax) => storage.shrink(copyBytesMax),
+    memoryLimitBytes: settings.limits.memoryLimitBytes ?? memoryLimit(),
+    residentBytes: () => process.memoryUsage.rss(),
+    quarantine: readQuarantine(data, node.id),
+    saveQuarantine: (quarantine) => writeQuarantine(data, quarantine),
+  });
+  node.health = monitor;
+  return () => monitor.stop();
+}

@@ -1,0 +1,92 @@
+/** Replaces the logs and snapshots of a stopped node by snapshots of healthy replicas. The node keeps its identity. */
+import { chownSync, cpSync, readdirSync, rmSync, statSync } from "node:fs";
+import { join } from "node:path";
+import type { NodeId, Term } from "../raft/mod.ts";
+import { commitFile } from "./commit_note.ts";
+import { snapshotsDirectory } from "./data_directory.ts";
+import type { DirectoryLocation } from "./directory_lock.ts";
+import { createDirectory, explainingFileErrors, namesIn } from "./files.ts";
+import { identityFile } from "./identity.ts";
+import { liftQuarantine, readQuarantine } from "./quarantine.ts";
+import { decodeGroup, encodeGroup, placesOf } from "./rows.ts";
+import type { SavedSnapshot } from "./saved_snapshot.ts";
+import { openSnapshotFiles } from "./snapshot_files.ts";
+import type { SnapshotMeta } from "./snapshots.ts";
+import { finishClose } from "./sqlite_abandon.ts";
+import { databaseFile, diskError, openDatabase } from "./sqlite_database.ts";
+import { prepareAll } from "./sqlite_statements.ts";
+
+/** Peers ignore a node whose boot count has gone back. This covers starts that an old copy of the disk has forgotten. */
+const skippedBoots = 1000;
+
+/** The caller holds the directory lock. The node's state changes only in {@link commit}, so a repair can be repeated. */
+export class ReplicaRepair {
+  private readonly added: { readonly meta: SnapshotMeta; readonly term: Term }[] = [];
+
+  constructor(
+    private readonly location: DirectoryLocation,
+    private readonly node: NodeId,
+  ) {}
+
+  /** Copies the present data to `path`: a diverged replica may hold the only copy of an acknowledged write. */
+  keepCopy(path: string): void {
+    const { directory } = this.location;
+    const kept = [databaseFile, `${databaseFile}-wal`, commitFile, identityFile, snapshotsDirectory];
+    explainingFileErrors(`copy the old data to ${path}`, () => {
+      finishClose(join(directory, databaseFile));
+      createDirectory(path);
+      for (const name of namesIn(directory))
+        if (kept.includes(name)) cpSync(join(directory, name), join(path, name), { recursive: true });
+    });
+  }
+
+  /** `snapshot` must cover every entry that the node has acknowledged, and `term` every term in which it has voted. */
+  add(snapshot: SavedSnapshot, term: Term): void {
+    const writer = openSnapshotFiles(join(this.location.directory, snapshotsDirectory)).create(snapshot.meta);
+    try {
+      snapshot.readAll((piece) => writer.append(piece));
+      writer.commit();
+    } finally {
+      writer.abort();
+    }
+    this.added.push({ meta: snapshot.meta, term });
+  }
+
+  commit(): void {
+    const { directory } = this.location;
+    rmSync(join(directory, commitFile), { force: true });
+    this.replaceLogs();
+    const { uid, gid } = statSync(join(directory, identityFile));
+    const folder = join(directory, snapshotsDirectory);
+    for (const name of readdirSync(folder))
+      if (statSync(join(folder, name)).uid !== uid) chownSync(join(folder, name), uid, gid); // root ran the repair
+    liftQuarantine(directory);
+  }
+
+  private replaceLogs(): void {
+    const { directory } = this.location;
+    const seenBoot = readQuarantine(directory, this.node)?.boot ?? 0;
+    const database = openDatabase(this.location);
+    try {
+      const statements = prepareAll(database);
+      statements.begin.run();
+      for (const { meta, term } of this.added) {
+        const { group, index, membership } = meta;
+        const stored = statements.selectGroup.get(group);
+        const old = stored === null ? null : decodeGroup(group, stored);
+        const snapshot = { index, term: meta.term };
+        // The node may have forgotten a vote in this term. A vote for itself prevents a second one.
+        const hardState = { term: Math.max(term, meta.term, old?.hardState.term ?? 0), vote: this.node };
+        const boot = Math.max(old?.boot ?? 0, seenBoot) + skippedBoots;
+        const row = { group, hardState, boot, membership, compacted: snapshot, snapshot, lastIndexMin: index };
+        statements.deleteEntries.run(...placesOf(group));
+        statements.replaceGroup.run(...encodeGroup(row));
+      }
+      statements.commit.run();
+    } catch (error) {
+      throw diskError(`repair ${directory}`, error);
+    } finally {
+      database.close();
+    }
+  }
+}

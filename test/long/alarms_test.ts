@@ -1,0 +1,176 @@
+/** Alarms on real processes: full disks, memory limits, diverged replicas, and rolled-back or cloned directories. */
+import { expect, test } from "bun:test";
+import { spawn, spawnSync } from "node:child_process";
+import { cpSync, existsSync, mkdirSync, renameSync, rmSync, statfsSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import type { HealthStatus } from "../../src/lib/alarms.ts";
+import { entryChecksum } from "../../src/lib/checksum.ts";
+import { type RealCluster, withCluster } from "../e2e/cluster.ts";
+import { proaBinary } from "../helpers/binary.ts";
+import { freePorts } from "../helpers/free_port.ts";
+import { openSqlite } from "../helpers/runtime.ts";
+import { leftOut, missing } from "../helpers/tools.ts";
+import { until } from "../helpers/until.ts";
+
+/** Waits until node `id` lists exactly these alarms, each as `KIND node`. */
+function alarmsAre(cluster: RealCluster, id: number, expected: readonly string[]): Promise<void> {
+  return until(`node ${id} lists [${expected.join()}]`, async () => {
+    const status = (await cluster.status(id)) as { readonly health?: HealthStatus } | null;
+    return status?.health?.alarms.map(({ kind, node }) => `${kind} ${node}`).join() === expected.join();
+  });
+}
+
+async function succeed(cluster: RealCluster, ...args: string[]): Promise<string> {
+  const { status, stdout, stderr } = await cluster.proa(args);
+  expect([args, status, status === 0 ? "" : stderr]).toEqual([args, 0, ""]);
+  return stdout;
+}
+
+/** Writes large values until a put is rejected, and returns the response body. */
+async function fill(cluster: RealCluster): Promise<string> {
+  const body = new Uint8Array(400_000);
+  for (let count = 0; count < 400; count++) {
+    const response = await fetch(`http://${cluster.endpoint(1)}/v1/kv/big/${count}`, { method: "PUT", body });
+    const text = await response.text();
+    if (text.includes("QUOTA_EXCEEDED")) return text;
+  }
+  return "no put was rejected";
+}
+
+async function repair(cluster: RealCluster, id: number): Promise<void> {
+  await succeed(cluster, "node", "repair", "--data", cluster.data(id));
+  await cluster.exitOf(id);
+  cluster.start(id);
+  await until(
+    "the cluster is healthy",
+    async () => (await cluster.proa(["cluster", "status", "--check"])).status === 0,
+  );
+}
+
+/** Changes a value in the log of a stopped node and corrects the checksum, as a bug or faulty memory could. */
+function alterLog(directory: string, from: string, to: string): void {
+  const database = openSqlite(join(directory, "raft.db"));
+  for (const row of database.prepare("SELECT * FROM entries WHERE kind = 'commands'").all()) {
+    const payload = Buffer.from(row["payload"] as Uint8Array);
+    if (payload.includes(from)) payload.write(to, payload.indexOf(from));
+    const checksum = entryChecksum({ index: Number(row["idx"]), term: Number(row["term"]), kind: "commands", payload });
+    database
+      .prepare("UPDATE entries SET payload = ?, checksum = ? WHERE place = ?")
+      .run(payload, checksum, row["place"] ?? 0);
+  }
+  database.close();
+}
+
+test(
+  "a replica that differs in an idle space stays out of service until it is repaired",
+  () =>
+    withCluster(async (cluster) => {
+      const get = (query = ""): Promise<Response> => fetch(`http://${cluster.endpoint(3)}/v1/spaces/app/kv/k${query}`);
+      await succeed(cluster, "space", "create", "app");
+      await succeed(cluster, "space", "create", "solo", "--voters", "3");
+      for (const space of ["app", "solo"]) await succeed(cluster, "put", "--space", space, "k", `right-${space}`);
+      expect(await (await get()).text()).toBe("right-app");
+      await cluster.kill(3, "SIGTERM");
+      alterLog(cluster.data(3), "right-app", "wrong-app");
+      cluster.start(3);
+      await alarmsAre(cluster, 1, ["CORRUPT 3"]);
+      await cluster.kill(3);
+      cluster.start(3);
+      await until("node 3 responds", async () => (await cluster.status(3)) !== null);
+      expect(await (await get("?consistency=stale")).text()).toContain("alarm CORRUPT");
+      for (const path of ["readyz", "v1/snapshot?consistency=stale", "v1/watch?key=k"])
+        expect([path, (await fetch(`http://${cluster.endpoint(3)}/${path}`)).status]).toEqual([path, 503]);
+      const endpoints = [3, 1, 2].map((id) => cluster.endpoint(id)).join();
+      expect((await cluster.proa(["get", "--space", "app", "k"], { endpoints })).stdout).toBe("right-app");
+      expect((await cluster.proa(["doctor"])).stdout).toContain(`proa node repair --data ${cluster.data(3)}`);
+      await repair(cluster, 3);
+      expect(await (await get()).text()).toBe("right-app");
+      expect(await succeed(cluster, "get", "--space", "solo", "k")).toBe("right-solo");
+      await succeed(cluster, "log", "verify", join(cluster.data(3), "before-repair"));
+    }),
+  90_000,
+);
+
+test(
+  "a rolled-back disk is named and repaired, and a clone is named",
+  () =>
+    withCluster(async (cluster) => {
+      const leader = await cluster.leader();
+      const id = (leader % 3) + 1;
+      const copy = join(cluster.directory, "copy");
+      const restartAfterCopy = async (): Promise<void> => {
+        await cluster.caughtUp();
+        await cluster.kill(id);
+        cpSync(cluster.data(id), copy, { recursive: true });
+        cluster.start(id);
+        await cluster.caughtUp();
+      };
+      await restartAfterCopy();
+      await succeed(cluster, "put", "k", "v");
+      await cluster.caughtUp();
+      await cluster.kill(id);
+      rmSync(cluster.data(id), { recursive: true });
+      renameSync(copy, cluster.data(id));
+      cluster.start(id);
+      await alarmsAre(cluster, id, [`ROLLBACK ${id}`]);
+      await repair(cluster, id);
+      expect(await (await fetch(`http://${cluster.endpoint(id)}/v1/kv/k`)).text()).toBe("v");
+
+      await restartAfterCopy();
+      const [peer = "", service = ""] = (await freePorts(2)).map((port) => `127.0.0.1:${port}`);
+      const clone = spawn(proaBinary(), [
+        "node",
+        "start",
+        "--data",
+        copy,
+        "--listen",
+        peer,
+        "--listen-service",
+        service,
+      ]);
+      await alarmsAre(cluster, leader, [`CLONE ${id}`]).finally(() => clone.kill("SIGKILL"));
+      expect(existsSync(join(cluster.data(id), "quarantine.json"))).toBe(false);
+    }),
+  90_000,
+);
+
+const noMount = missing(["mount"], { root: true });
+
+test.skipIf(noMount !== null)(
+  `a follower's full disk blocks puts until keys are deleted${leftOut(noMount)}`,
+  () =>
+    withCluster(async (cluster) => {
+      const data = cluster.data(3);
+      await cluster.kill(3);
+      renameSync(data, `${data}.kept`);
+      mkdirSync(data);
+      expect(spawnSync("mount", ["-t", "tmpfs", "-o", "size=48m", "tmpfs", data]).status).toBe(0);
+      try {
+        cpSync(`${data}.kept`, data, { recursive: true });
+        cluster.start(3);
+        await succeed(cluster, "put", "small", "v");
+        await cluster.caughtUp();
+        expect(await fill(cluster)).toContain("alarm NOSPACE): node 3");
+        await cluster.caughtUp();
+        await cluster.kill(3);
+        const other = join(data, "file-of-another-program");
+        expect(() => writeFileSync(other, new Uint8Array(48 << 20))).toThrow("ENOSPC");
+        cluster.start(3);
+        await cluster.caughtUp();
+        await alarmsAre(cluster, 3, ["NOSPACE 3"]);
+        await succeed(cluster, "snapshot", "save", join(cluster.directory, "backup"));
+        await succeed(cluster, "del", "--prefix", "big/");
+        await until("node 3 has given space back", () => {
+          const { bavail, bsize } = statfsSync(data);
+          return Promise.resolve(bavail * bsize > 15 << 20);
+        });
+        rmSync(other);
+        for (const id of cluster.ids) await alarmsAre(cluster, id, []);
+        await succeed(cluster, "put", "small", "w");
+      } finally {
+        await cluster.kill(3);
+        spawnSync("umount", ["-l", data]);
+      }
+    }),
+  90_000,
+);
