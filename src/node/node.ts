@@ -362,6 +362,7 @@ export class Node implements NodeService {
     this.keeper.stop();
     this.reconciler.stop();
     this.groups.stop();
+    this.removals.stop();
     this.notify(groupZero);
   }
 

@@ -47,7 +47,8 @@ const pollMs = 5;
 const interrupted: MembershipOutcome = { kind: "refused", reason: "changing", nodes: [] };
 
 export class Removals {
-  private activeChecks = 0;
+  /** The function that ends each check in progress. */
+  private readonly activeChecks = new Set<(voters: SpaceVoters) => void>();
   /** Counts the directory changes that were accepted during checks. */
   private directoryWrites = 0;
 
@@ -55,7 +56,7 @@ export class Removals {
 
   /** Sees every write to `default`: a change of the directory invalidates the checks in progress. */
   onWrite(commands: Uint8Array): void {
-    if (this.activeChecks === 0) return;
+    if (this.activeChecks.size === 0) return;
     for (const cursor = new CommandCursor(commands); cursor.next();)
       if (cursor.kind === "space") this.directoryWrites++;
   }
@@ -72,6 +73,11 @@ export class Removals {
     });
   }
 
+  /** Ends the checks in progress. The group must have stopped, so that none of them leads to a change. */
+  stop(): void {
+    for (const finish of this.activeChecks) finish(new Map());
+  }
+
   /** Surveys the spaces. Null if the leader, the members or the directory may have changed in the meantime. */
   private check({ survey }: GuardedChange, done: (voters: SpaceVoters | null) => void): void {
     const { clock, zero } = this.ports;
@@ -86,15 +92,14 @@ export class Removals {
       log.memberships.changedIndex <= lastIndex &&
       this.directoryWrites === directoryWrites;
     const finish = (voters: SpaceVoters): void => {
-      this.activeChecks--;
-      done(isValid() ? voters : null);
+      if (this.activeChecks.delete(finish)) done(isValid() ? voters : null);
     };
     const surveyWhenApplied = (): void => {
       if (isValid() && machine.appliedIndex < lastIndex) clock.at(clock.now() + pollMs, surveyWhenApplied);
       else if (isValid() && machine.store.spaces.list.length > 0) survey(finish);
       else finish(new Map());
     };
-    this.activeChecks++;
+    this.activeChecks.add(finish);
     surveyWhenApplied();
   }
 

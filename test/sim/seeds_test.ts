@@ -12,6 +12,14 @@ test("seed 800127: a retransmitted pre-vote does not count against the healed cl
   expect(runSeed(800127).failure).toBe(null);
 });
 
+test("seed 282: a condition on a range is not a read of its first key", () => {
+  expect(runSeed(282).failure).toBe(null);
+});
+
+test("seed 748: a stopping node responds to removals that are still being checked", () => {
+  expect(runSeed(748).failure).toBe(null);
+}, 60_000);
+
 test("every fault alone, with three nodes", () => {
   for (const fault of faultNames) {
     const { failure, requests, plan } = runSeed(7, { faults: [fault], nodes: 3, clients: 3, faultsMs: 1000 });

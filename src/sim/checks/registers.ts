@@ -165,6 +165,7 @@ function inputsOfTxn(
   for (const condition of txn?.succeeded === true ? command.conditions : []) {
     const { target, relation, operand } = condition;
     if (condition.key !== key || relation !== "=") continue;
+    if (condition.end !== undefined) continue; // a condition on a range can hold although its first key is absent
     const value =
       typeof operand !== "number" ? operand.value : target === "mod_revision" ? valueOf(values, key, operand) : nowhere;
     if (value !== nowhere) inputs.push({ kind: "read", value });
