@@ -195,7 +195,14 @@ export interface HealthReport extends Envelope {
   readonly payload: Uint8Array;
 }
 
+/** Forwards commands from a replica of `proa/raft` to its leader. The core ignores it; store nodes never send it. */
+export interface Propose extends Envelope {
+  readonly kind: "Propose";
+  readonly payload: Uint8Array;
+}
+
 export type Message =
+  | Propose
   | HealthReport
   | RequestPreVote
   | RequestPreVoteResponse

@@ -190,7 +190,8 @@ export class Raft {
       case "Removed":
       case "DirectoryRefused":
         return; // seen to before the terms
-      case "HealthReport":
+      case "Propose":
+case "HealthReport":
       case "Pulse":
         return; // the driver's own
       default:

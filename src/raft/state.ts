@@ -310,7 +310,8 @@ export class RaftState {
       case "TimeoutNow":
       case "Removed":
       case "DirectoryRefused":
-      case "HealthReport":
+      case "Propose":
+case "HealthReport":
       case "Pulse":
         this.messages.push(message);
         return;

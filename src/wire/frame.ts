@@ -87,7 +87,7 @@ export function frameStartBytesBound(message: Message): number {
 
 /** What completes, in this order, the frame that {@link writeFrameStart} began. */
 export function payloadsOf(message: Message): readonly Uint8Array[] {
-  if (message.kind === "HealthReport") return [message.payload];
+  if (message.kind === "HealthReport" || message.kind === "Propose") return [message.payload];
   if (message.kind === "InstallSnapshot") return chunkPayloads(message);
   return entriesOf(message).map((entry) => entry.payload);
 }

@@ -46,6 +46,7 @@ const numbers: Readonly<Record<MessageKind, number>> = {
   DirectoryRefused: 15,
   Pulse: 16,
   HealthReport: 17,
+  Propose: 18,
 };
 
 const lastKind = Math.max(...Object.values(numbers));
@@ -91,7 +92,8 @@ function ownFieldsOf(message: Message): readonly Field[] {
       return [];
     case "DirectoryRefused":
       return [message.refused];
-    case "HealthReport":
+    case "Propose":
+case "HealthReport":
       return [crc32(message.payload)];
     case "Pulse":
       return [message.boot];
@@ -109,7 +111,7 @@ export function messageOf(kind: number, route: Route, fields: FieldReader, entri
   if (kind > lastKind) throw new UnknownVersionError("a kind of message that only a newer proa knows");
   const isAppend = kind === numbers.AppendEntries;
   if (!isAppend && entries.table.length > 0) throw new CorruptError("entries in a message that has none");
-  if (!isAppend && kind !== numbers.InstallSnapshot && kind !== numbers.HealthReport && entries.payloads.length > 0) {
+  if (!isAppend && kind !== numbers.InstallSnapshot && kind !== numbers.HealthReport && kind !== numbers.Propose && entries.payloads.length > 0) {
     throw new CorruptError("payloads in a message that has none");
   }
   const message = readMessage(kind, { ...route, term: fields.integer(), directory: fields.integer() }, fields, entries);
@@ -186,9 +188,10 @@ function readMessage(kind: number, envelope: Envelope, fields: FieldReader, entr
       return { kind: "Removed", ...envelope };
     case numbers.DirectoryRefused:
       return { kind: "DirectoryRefused", ...envelope, refused: fields.integer() };
+    case numbers.Propose:
     case numbers.HealthReport:
-      if (fields.integer() !== crc32(entries.payloads)) throw new CorruptError("a report does not match its checksum");
-      return { kind: "HealthReport", ...envelope, payload: entries.payloads };
+      if (fields.integer() !== crc32(entries.payloads)) throw new CorruptError("a payload does not match its checksum");
+      return { kind: kind === numbers.Propose ? "Propose" : "HealthReport", ...envelope, payload: entries.payloads };
     case numbers.Pulse:
       return { kind: "Pulse", ...envelope, boot: fields.integer() };
     default:

@@ -55,7 +55,8 @@ function detail(message: Message): string {
       return "";
     case "DirectoryRefused":
       return ` ${message.refused}`;
-    case "HealthReport":
+    case "Propose":
+case "HealthReport":
       return "";
     case "Pulse":
       return ` of boot ${message.boot}`;

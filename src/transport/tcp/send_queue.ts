@@ -121,5 +121,5 @@ export class SendQueue {
  * of the window would be refused if it came before the entries in it.
  */
 export function isUrgent(message: Message): boolean {
-  return message.kind !== "AppendEntries" && message.kind !== "InstallSnapshot";
+  return message.kind !== "AppendEntries" && message.kind !== "InstallSnapshot" && message.kind !== "Propose";
 }
