@@ -3,7 +3,7 @@ import type { StateMachine, StoreMemory } from "../kv/mod.ts";
 import type { Durations } from "../lib/duration_histogram.ts";
 import type { NodeId, RaftState } from "../raft/mod.ts";
 import type { Transport } from "../transport/mod.ts";
-import type { GroupMetrics } from "../replica/mod.ts";
+import { type GroupMetrics, type PeerLoad, peerLoads } from "../replica/mod.ts";
 
 export interface NodeMetrics {
   readonly counted: Pick<GroupMetrics, "leaderChanges" | "failedWrites" | "reads" | "commits" | "applies">;
@@ -23,14 +23,6 @@ export interface GroupLoad {
   readonly leases: number;
 }
 
-export interface PeerLoad {
-  readonly id: NodeId;
-  /** What waits to be sent to it. */
-  readonly queuedBytes: number;
-  /** On the leader: appends that were sent to it and not acknowledged; null elsewhere. */
-  readonly appendsInFlight: number | null;
-}
-
 /** Puts them together: reads everything, changes nothing. */
 export function nodeMetrics(node: {
   readonly counted: GroupMetrics;
@@ -42,16 +34,11 @@ export function nodeMetrics(node: {
   readonly transport: Transport;
 }): NodeMetrics {
   const { counted, syncs, load, machine, raft, peers, transport } = node;
-  const progress = raft.role.kind === "leader" ? raft.role.progress : null;
   return {
     counted,
     syncs,
     load,
     memory: { ...machine.memory, log: raft.log.memoryBytes },
-    peers: peers.map((id) => ({
-      id,
-      queuedBytes: transport.queuedBytes?.(id) ?? 0,
-      appendsInFlight: progress?.get(id)?.inflights.length ?? null,
-    })),
+    peers: peerLoads(peers, raft, transport),
   };
 }

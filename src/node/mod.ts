@@ -18,6 +18,7 @@ export type {
   ReadOutcome,
   Refusal,
   RefusalReason,
+  ReplicaStatus,
   TransferOutcome,
   WriteOutcome,
 } from "../replica/mod.ts";

@@ -1,11 +1,25 @@
 /** What a group counts and times for its operator. Plain numbers, read when `GET /metrics` asks; nothing here decides anything. */
 import { Durations } from "../lib/duration_histogram.ts";
 import { RingQueue } from "../lib/ring_queue.ts";
-import type { Index, Millis, NodeId, SoftState, Term } from "../raft/mod.ts";
+import type { Index, Millis, NodeId, RaftState, SoftState, Term } from "../raft/mod.ts";
+import type { Transport } from "../transport/mod.ts";
 import type { Refusal, WriteOutcome } from "./outcomes.ts";
 
 /** Why a write that this node took in as the leader was not confirmed. */
 export type WriteFailure = Refusal["reason"] | (WriteOutcome & { readonly kind: "unknown" })["reason"];
+
+export interface PeerLoad {
+  readonly id: NodeId;
+  /** What waits to be sent to it. */
+  readonly queuedBytes: number;
+  /** On the leader: appends that were sent to it and not acknowledged; null elsewhere. */
+  readonly appendsInFlight: number | null;
+}
+
+export function peerLoads(peers: readonly NodeId[], { role }: Readonly<RaftState>, transport: Transport): readonly PeerLoad[] {
+  const progress = role.kind === "leader" ? role.progress : null;
+  return peers.map((id) => ({ id, queuedBytes: transport.queuedBytes?.(id) ?? 0, appendsInFlight: progress?.get(id)?.inflights.length ?? null }));
+}
 
 export class GroupMetrics {
   /** How often this node learned of a new leader, or of a new term of the same one. */

@@ -16,8 +16,11 @@ export interface Machine extends MachineHooks {
    * if no request is waiting. Returns false to be called again with the same entry in the next turn.
    */
   apply(entry: Entry, results: ByteWriter | null): boolean;
-  /** Appends the responses to `queries` to `answers`. Does not change the state. */
-  query(queries: Uint8Array, answers: ByteWriter): QueryResult;
+  /**
+   * Appends the responses to `queries` to `answers`, without changing the state. If a machine omits this method, a read
+   * is a barrier: its callback runs when the state may be read.
+   */
+  query?(queries: Uint8Array, answers: ByteWriter): QueryResult;
   /** Captures the state at {@link appliedIndex}. Further entries may be applied while the source is read. */
   snapshot(): ImageSource;
   /** Starts to replace the state with a snapshot taken at `index`. Nothing changes until {@link ImageSink.finish}. */

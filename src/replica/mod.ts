@@ -17,7 +17,7 @@
 export type { Clock } from "./clock.ts";
 export type { ReplicaConfig } from "./config.ts";
 export { Group } from "./group.ts";
-export type { GroupMetrics } from "./group_metrics.ts";
+export { type GroupMetrics, type PeerLoad, peerLoads } from "./group_metrics.ts";
 export { HostedGroup } from "./hosted_group.ts";
 export { assertLimits, defaultReplicaLimits, type ReplicaLimits } from "./limits.ts";
 export type * from "./machine.ts";

@@ -51,7 +51,7 @@ export class Reads {
     const { answers } = this;
     const { raft, machine, onAnswered, wake } = this.ports;
     answers.reset();
-    const end = begun === null ? machine.query(request.queries, answers) : begun(answers);
+    const end = begun === null ? (machine.query?.(request.queries, answers) ?? "answered") : begun(answers);
     this.turnBytes += answers.length;
     switch (end) {
       case "answered":
@@ -92,7 +92,7 @@ export class Reads {
     for (const request of this.queue.takeAnswerable(machine.appliedIndex)) {
       if (this.turnBytes <= turnBytesMax) this.answer(request);
       else {
-        this.queue.addBegun(request, (answers) => machine.query(request.queries, answers));
+        this.queue.addBegun(request, (answers) => (machine.query?.(request.queries, answers) ?? "answered"));
         wake();
       }
     }

@@ -24,9 +24,9 @@ export interface TurnPorts {
   /** The group that a message is for, which may begin with it, at the time of the turn; null where this node hosts none. */
   readonly groupFor: (message: Message, now: Millis) => HostedGroup | null;
   /** Called before messages are sent; returns them with what is to leave with them. */
-  readonly joining: (messages: readonly Message[], now: Millis) => readonly Message[];
+  readonly joining?: (messages: readonly Message[], now: Millis) => readonly Message[];
   /** Called at the end of each turn, with the groups that it looked after. */
-  readonly onTurned: (groups: readonly HostedGroup[]) => void;
+  readonly onTurned?: (groups: readonly HostedGroup[]) => void;
 }
 
 /** What a core wants done, and for which group. */
@@ -121,7 +121,7 @@ export class Turns {
     this.carryOutAll(groups, now);
     for (const { group } of applying) group.goOnApplying(); // after the messages: heartbeats do not wait for it
     for (const hosted of groups) this.endTurnOf(hosted);
-    this.ports.onTurned(groups);
+    this.ports.onTurned?.(groups);
     this.setTimer();
   }
 
@@ -170,7 +170,7 @@ export class Turns {
     }
     // Followers write while we write: a leader's entries leave before its own disk has them (thesis §10.2.1).
     const messages = messagesOf(works);
-    if (messages.length > 0) transport.send(joining(messages, now));
+    if (messages.length > 0) transport.send(joining?.(messages, now) ?? messages);
     for (const { hosted, ready } of works) if (ready.chunkOrders.length > 0) hosted.sendChunks(ready);
     this.persist(works, now);
     for (const { hosted, ready } of works) {

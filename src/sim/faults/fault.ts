@@ -5,14 +5,14 @@ import type { Cluster } from "../world/cluster.ts";
 import type { FaultName } from "../run/plan.ts";
 
 /** Begins a fault, which goes on until the run tells faults to end. */
-export type Fault = (trouble: Trouble) => void;
+export type Fault<World = Cluster> = (trouble: Trouble<World>) => void;
 
 /** The faults of one kind. */
-export type Faults = Partial<Record<FaultName, Fault>>;
+export type Faults<World = Cluster> = Partial<Record<FaultName, Fault<World>>>;
 
 /** What a fault has to work with. */
-export interface Trouble {
-  readonly cluster: Cluster;
+export interface Trouble<World = Cluster> {
+  readonly cluster: World;
   /** Its own stream: other faults do not change what it draws. */
   readonly random: Random;
   /** Above 0, at most 1. */
@@ -28,6 +28,6 @@ export interface Trouble {
 }
 
 /** How long it is on average from one strike of a fault to the next, by its strength. */
-export function meanGapMs({ strength, timeoutMs }: Trouble): Millis {
+export function meanGapMs({ strength, timeoutMs }: Trouble<unknown>): Millis {
   return timeoutMs * (6 - 5 * strength);
 }

@@ -1,11 +1,19 @@
 /** What goes wrong between the machines: frames that are lost, late, repeated or damaged, and links that are cut in every shape. */
 import { assert } from "../../lib/assert.ts";
+import type { Random } from "../../lib/random.ts";
 import type { NodeId } from "../../raft/mod.ts";
 import { between, happens, pick, sample, shuffled } from "../run/random_draws.ts";
-import type { Cluster } from "../world/cluster.ts";
 import { type Faults, meanGapMs, type Trouble } from "./fault.ts";
 import { type Link, linksBetween, linksWhere } from "../world/links.ts";
-import type { NetworkConditions } from "../world/network.ts";
+import type { NetworkConditions, SimNetwork } from "../world/network.ts";
+
+/** What network faults need of a simulated cluster. */
+interface Networked {
+  readonly network: SimNetwork;
+  readonly ids: readonly NodeId[];
+  readonly leader: { readonly id: NodeId } | null;
+  victim(random: Random): { readonly id: NodeId };
+}
 
 export const networkFaults = {
   loss: ({ cluster, strength }) => {
@@ -98,14 +106,14 @@ export const networkFaults = {
       }
     });
   },
-} satisfies Faults;
+} satisfies Faults<Networked>;
 
-function changeNetwork(cluster: Cluster, change: Partial<NetworkConditions>): void {
+function changeNetwork(cluster: Networked, change: Partial<NetworkConditions>): void {
   cluster.network.conditions = { ...cluster.network.conditions, ...change };
 }
 
 /** Cuts the links that `choose` draws, mends them after a while, and begins again. */
-function repeatCut(trouble: Trouble, choose: (trouble: Trouble) => readonly Link[]): void {
+function repeatCut(trouble: Trouble<Networked>, choose: (trouble: Trouble<Networked>) => readonly Link[]): void {
   const { cluster, random, timeoutMs, repeat, undoAfter } = trouble;
   repeat(meanGapMs(trouble), () => {
     undoAfter(

@@ -28,10 +28,23 @@ const faults: Readonly<Record<FaultName, Fault>> = {
 
 /** Begins all faults of the plan. Returns how to end them: what they broke for a while is whole again then. */
 export function startFaults(cluster: Cluster): () => void {
+  const { seed, limits } = cluster.plan;
+  const chosen = [...cluster.plan.faults].map(([name, strength]) => ({ name, strength, fault: faults[name] }));
+  return runFaults(cluster, { seed, timeoutMs: limits.electionTimeoutMs, faults: chosen });
+}
+
+interface FaultPlan<World> {
+  readonly seed: number;
+  readonly timeoutMs: Millis;
+  readonly faults: readonly { readonly name: string; readonly strength: number; readonly fault: Fault<World> }[];
+}
+
+/** Starts faults in any simulated cluster. Returns a function that ends and undoes them. */
+export function runFaults<World extends Pick<Cluster, "timeline" | "trace">>(cluster: World, plan: FaultPlan<World>): () => void {
   const undos = new Set<() => void>();
   let isOver = false;
-  for (const [name, strength] of cluster.plan.faults) {
-    const random = streamOf(cluster.plan.seed, `fault ${name}`);
+  for (const { name, strength, fault } of plan.faults) {
+    const random = streamOf(plan.seed, `fault ${name}`);
     const note = (): void => cluster.trace.note(name.length, () => `fault: ${name}`);
     const after = (delayMs: Millis, act: () => void): void => {
       cluster.timeline.after(delayMs, () => {
@@ -51,11 +64,11 @@ export function startFaults(cluster: Cluster): () => void {
         if (undos.delete(undo)) undo();
       });
     };
-    faults[name]({
+    fault({
       cluster,
       random,
       strength,
-      timeoutMs: cluster.plan.limits.electionTimeoutMs,
+      timeoutMs: plan.timeoutMs,
       repeat,
       after,
       undoAfter,
