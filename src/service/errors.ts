@@ -3,6 +3,9 @@ import { ProaError } from "../lib/errors.ts";
 import type { NodeService, Refusal, RefusalReason, TransferOutcome } from "../node/mod.ts";
 import type { NodeId } from "../raft/mod.ts";
 
+/** What error messages need to know about a node. */
+export type NodeAddresses = Pick<NodeService, "id" | "servers">;
+
 export type RequestKind = "write" | "read" | "transfer" | "members";
 
 const verbs: Record<RequestKind, string> = {
@@ -18,7 +21,7 @@ const tryAgain = "nothing was changed: try again";
 export function refusalError(
   kind: RequestKind,
   { reason, leader }: Pick<Refusal, "reason" | "leader">,
-  node: NodeService,
+  node: NodeAddresses,
 ): ProaError {
   const action = `Cannot ${verbs[kind]}`;
   switch (reason) {
@@ -45,7 +48,7 @@ export function refusalError(
 export const hasLeft = "this node has left the cluster for good";
 
 /** The service ports of the other nodes, as far as `node` knows: what it knew last, if it has left. */
-export function otherEndpoints(node: NodeService): readonly string[] {
+export function otherEndpoints(node: NodeAddresses): readonly string[] {
   return node.servers.filter(({ id }) => id !== node.id).map(({ service }) => service);
 }
 
@@ -130,7 +133,7 @@ export function otherLeaderError(leader: NodeId, to: NodeId): ProaError {
 }
 
 /** Why a node cannot become the leader that its group does not know. */
-function unknownTarget(to: NodeId | null, { servers }: NodeService): string {
+function unknownTarget(to: NodeId | null, { servers }: NodeAddresses): string {
   if (to === null) return "there is no other voter";
   return servers.some(({ id }) => id === to) ? `node ${to} does not have the space` : `there is no node ${to}`;
 }
@@ -138,7 +141,7 @@ function unknownTarget(to: NodeId | null, { servers }: NodeService): string {
 /** The error for a leader transfer that did not end well. */
 export function transferError(
   outcome: Exclude<TransferOutcome, { kind: "transferred" }>,
-  node: NodeService,
+  node: NodeAddresses,
   to: NodeId | null,
 ): ProaError {
   const target = to === null ? "the most caught-up node" : `node ${to}`;

@@ -104,7 +104,7 @@ function operandOf(request: MembershipRequest): unknown {
 }
 
 /** Every replica parses these addresses when it appends the entry, so a bad address must not reach the log. */
-function checkServer({ id, replicate, service }: Server): void {
+export function checkServer({ id, replicate, service }: Server): void {
   if (id > 0xffff_ffff) throw invalidRequest(action, "no node id is left");
   for (const address of [replicate, service]) {
     const port = Number(address.slice(address.lastIndexOf(":") + 1));
@@ -116,7 +116,7 @@ function checkServer({ id, replicate, service }: Server): void {
   }
 }
 
-function setsOf({ voters, learners }: Membership): MemberSets {
+export function setsOf({ voters, learners }: Membership): MemberSets {
   return { voters, learners };
 }
 

@@ -1,12 +1,12 @@
 /** Why the members of the cluster were not changed, as errors for users. */
 import { ProaError } from "../../lib/errors.ts";
 import type { GuardedOutcome, MembershipOutcome, NodeService } from "../../node/mod.ts";
-import { refusalError } from "../errors.ts";
+import { type NodeAddresses, refusalError } from "../errors.ts";
 
 /** The error for a change that did not end well. */
 export function membershipError(
   outcome: Exclude<MembershipOutcome, { readonly kind: "changed" | "planned" }>,
-  node: NodeService,
+  node: NodeAddresses,
 ): ProaError {
   switch (outcome.kind) {
     case "notApplied":
@@ -59,7 +59,7 @@ export function spacesNamed(names: readonly string[]): string {
 
 function refusedError(
   { reason, nodes }: MembershipOutcome & { readonly kind: "refused" },
-  node: NodeService,
+  node: NodeAddresses,
 ): ProaError {
   const isOne = nodes.length === 1;
   const named = `node${isOne ? "" : "s"} ${nodes.join(", ")}`;

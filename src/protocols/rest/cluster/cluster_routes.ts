@@ -54,7 +54,7 @@ export const postTransfer: Handler = async (exchange) => {
   return jsonResponse(context, { status: 200 }, await transferLeadership(exchange, to));
 };
 
-function parseTransfer(bytes: Uint8Array): z.infer<typeof transferBody> {
+export function parseTransfer(bytes: Uint8Array): z.infer<typeof transferBody> {
   const value = bytes.length === 0 ? {} : jsonOfBody(bytes, { action: "transfer leadership", what: "the body" });
   if (value === undefined) throw badBody("it is not JSON");
   const parsed = transferBody.safeParse(value);

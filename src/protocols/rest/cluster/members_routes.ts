@@ -48,7 +48,7 @@ export const postMembers: Handler = async (exchange) => {
   return jsonResponse(context, { status: 200 }, await changeMembers(exchange, parseChange(body)));
 };
 
-function parseChange(bytes: Uint8Array): MemberChange {
+export function parseChange(bytes: Uint8Array): MemberChange {
   const parsed = changeBody.safeParse(jsonOfBody(bytes, { action, what: "the body" }));
   if (!parsed.success) throw badBody();
   const { data } = parsed;
