@@ -191,7 +191,7 @@ export class Raft {
       case "DirectoryRefused":
         return; // seen to before the terms
       case "Propose":
-case "HealthReport":
+      case "HealthReport":
       case "Pulse":
         return; // the driver's own
       default:

@@ -311,7 +311,7 @@ export class RaftState {
       case "Removed":
       case "DirectoryRefused":
       case "Propose":
-case "HealthReport":
+      case "HealthReport":
       case "Pulse":
         this.messages.push(message);
         return;

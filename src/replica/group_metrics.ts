@@ -16,9 +16,17 @@ export interface PeerLoad {
   readonly appendsInFlight: number | null;
 }
 
-export function peerLoads(peers: readonly NodeId[], { role }: Readonly<RaftState>, transport: Transport): readonly PeerLoad[] {
+export function peerLoads(
+  peers: readonly NodeId[],
+  { role }: Readonly<RaftState>,
+  transport: Transport,
+): readonly PeerLoad[] {
   const progress = role.kind === "leader" ? role.progress : null;
-  return peers.map((id) => ({ id, queuedBytes: transport.queuedBytes?.(id) ?? 0, appendsInFlight: progress?.get(id)?.inflights.length ?? null }));
+  return peers.map((id) => ({
+    id,
+    queuedBytes: transport.queuedBytes?.(id) ?? 0,
+    appendsInFlight: progress?.get(id)?.inflights.length ?? null,
+  }));
 }
 
 export class GroupMetrics {

@@ -92,7 +92,7 @@ export class Reads {
     for (const request of this.queue.takeAnswerable(machine.appliedIndex)) {
       if (this.turnBytes <= turnBytesMax) this.answer(request);
       else {
-        this.queue.addBegun(request, (answers) => (machine.query?.(request.queries, answers) ?? "answered"));
+        this.queue.addBegun(request, (answers) => machine.query?.(request.queries, answers) ?? "answered");
         wake();
       }
     }

@@ -4,7 +4,7 @@ import { Store } from "../kv/mod.ts";
 import { seededRandom } from "../lib/random.ts";
 import { formatHostPort, type HostPort } from "../local/server_list.ts";
 import type { PeerTls } from "../net/tls/peer_tls.ts";
-import { Node, type NodePorts } from "../node/mod.ts";
+import { Node, type NodeConfig, type NodePorts } from "../node/mod.ts";
 import { newMembership, noMembership } from "../raft/mod.ts";
 import { systemClock, timeOfDay } from "../runtime/system_clock.ts";
 import type { Identity } from "../storage/mod.ts";
@@ -18,45 +18,49 @@ import {
 import { serversOf, etcdAddressOf, parseAddress } from "./addresses.ts";
 import type { NodeSettings, Surroundings } from "./settings.ts";
 
+interface NodeIdentity {
+  readonly identity: Identity;
+  readonly key: ClusterKey | null;
+  readonly acceptsStrangers: () => boolean;
+}
+
 export function newNode(
   settings: NodeSettings,
-  {
-    identity,
-    key,
-    acceptsStrangers,
-  }: { readonly identity: Identity; readonly key: ClusterKey | null; readonly acceptsStrangers: () => boolean },
+  identity: NodeIdentity,
   ports: Pick<NodePorts, "storage" | "snapshots" | "transport" | "logger">,
 ): Node {
+  return new Node(nodeConfigOf(settings, identity), {
+    ...ports,
+    clock: systemClock,
+    timeOfDay,
+    random: seededRandom(randomBytes(4).readUInt32BE()),
+    newMachine: () => new Store(randomBytes(4).readInt32BE()),
+  });
+}
+
+/** The configuration of the driver, for a store node or a replica of `proa/raft`. */
+export function nodeConfigOf(settings: NodeSettings, { identity, key, acceptsStrangers }: NodeIdentity): NodeConfig {
   const { id, cluster, limits, version, join, observers } = settings;
   const servers = serversOf(settings);
   const own = servers.find((server) => server.id === id);
   const voters = servers.map((server) => server.id).filter((server) => !observers.includes(server));
   const bootstrap =
     join === null && voters.length > 0 ? newMembership({ voters, learners: observers, servers }) : noMembership;
-  return new Node(
-    {
-      id,
-      cluster,
-      clusterId: identity.clusterId,
-      directoryNumber: identity.directoryNumber,
-      version,
-      pid: process.pid,
-      servers,
-      bootstrap,
-      limits,
-      transportKind: settings.transport.kind,
-      etcd: own === undefined ? null : etcdAddressOf(parseAddress(own), settings),
-      clusterKey: key?.fingerprint ?? null,
-      acceptsStrangers,
-    },
-    {
-      ...ports,
-      clock: systemClock,
-      timeOfDay,
-      random: seededRandom(randomBytes(4).readUInt32BE()),
-      newMachine: () => new Store(randomBytes(4).readInt32BE()),
-    },
-  );
+  return {
+    id,
+    cluster,
+    clusterId: identity.clusterId,
+    directoryNumber: identity.directoryNumber,
+    version,
+    pid: process.pid,
+    servers,
+    bootstrap,
+    limits,
+    transportKind: settings.transport.kind,
+    etcd: own === undefined ? null : etcdAddressOf(parseAddress(own), settings),
+    clusterKey: key?.fingerprint ?? null,
+    acceptsStrangers,
+  };
 }
 
 export function newTransport(

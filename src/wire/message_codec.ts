@@ -93,7 +93,7 @@ function ownFieldsOf(message: Message): readonly Field[] {
     case "DirectoryRefused":
       return [message.refused];
     case "Propose":
-case "HealthReport":
+    case "HealthReport":
       return [crc32(message.payload)];
     case "Pulse":
       return [message.boot];
@@ -111,7 +111,13 @@ export function messageOf(kind: number, route: Route, fields: FieldReader, entri
   if (kind > lastKind) throw new UnknownVersionError("a kind of message that only a newer proa knows");
   const isAppend = kind === numbers.AppendEntries;
   if (!isAppend && entries.table.length > 0) throw new CorruptError("entries in a message that has none");
-  if (!isAppend && kind !== numbers.InstallSnapshot && kind !== numbers.HealthReport && kind !== numbers.Propose && entries.payloads.length > 0) {
+  if (
+    !isAppend &&
+    kind !== numbers.InstallSnapshot &&
+    kind !== numbers.HealthReport &&
+    kind !== numbers.Propose &&
+    entries.payloads.length > 0
+  ) {
     throw new CorruptError("payloads in a message that has none");
   }
   const message = readMessage(kind, { ...route, term: fields.integer(), directory: fields.integer() }, fields, entries);

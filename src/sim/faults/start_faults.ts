@@ -40,7 +40,10 @@ interface FaultPlan<World> {
 }
 
 /** Starts faults in any simulated cluster. Returns a function that ends and undoes them. */
-export function runFaults<World extends Pick<Cluster, "timeline" | "trace">>(cluster: World, plan: FaultPlan<World>): () => void {
+export function runFaults<World extends Pick<Cluster, "timeline" | "trace">>(
+  cluster: World,
+  plan: FaultPlan<World>,
+): () => void {
   const undos = new Set<() => void>();
   let isOver = false;
   for (const { name, strength, fault } of plan.faults) {

@@ -56,7 +56,7 @@ function detail(message: Message): string {
     case "DirectoryRefused":
       return ` ${message.refused}`;
     case "Propose":
-case "HealthReport":
+    case "HealthReport":
       return "";
     case "Pulse":
       return ` of boot ${message.boot}`;
