@@ -3,8 +3,11 @@
  * the runtime, never on the node's own.
  *
  *     digest   u8 1, u8 log2 of N, u8 r, u8 p, 16 random bytes, 32 bytes of scrypt
+ *
+ * A user restored from an etcd snapshot keeps its bcrypt hash until the password is changed.
  */
 import { randomBytes, scrypt, timingSafeEqual } from "node:crypto";
+import { matchesBcrypt } from "../runtime/bcrypt.ts";
 
 export interface Cost {
   readonly log2N: number;
@@ -18,6 +21,8 @@ const version = 1;
 const headBytes = 4;
 const saltBytes = 16;
 const hashBytes = 32;
+/** Costs 4 to 16. etcd uses 10 by default, and each step doubles the time. */
+const bcryptHash = /^\$2[aby]\$(0[4-9]|1[0-6])\$[./A-Za-z\d]{53}$/;
 
 /** What a node keeps of a password. A digest of another cost is compared at that cost. */
 export async function digestOf(password: string, cost = usualCost): Promise<Uint8Array> {
@@ -28,6 +33,8 @@ export async function digestOf(password: string, cost = usualCost): Promise<Uint
 
 /** Whether `digest` is of `password`. Takes as long where there is no digest, so that nobody learns which users there are. */
 export async function isPassword(password: string, digest: Uint8Array): Promise<boolean> {
+  const text = Buffer.from(digest).toString("latin1");
+  if (bcryptHash.test(text)) return matchesBcrypt(password, text);
   const [found, log2N = 0, r = 0, p = 0] = digest;
   // Older builds stored any parameters. A digest with invalid or excessive ones matches no password.
   const isAffordable = log2N >= 1 && log2N <= usualCost.log2N && r === usualCost.r && p === usualCost.p;

@@ -59,7 +59,7 @@ const boltMagic = [0xed, 0xda, 0x0c, 0xed];
 /** What a file is that begins with `head` and holds no text that can be read; null for a text. Completes "Cannot read FILE: ". */
 export function otherFormOf(head: Uint8Array): string | null {
   if (beginsWith(head.subarray(16), boltMagic))
-    return "it is a snapshot of etcd: import what etcdctl get -w json writes";
+    return "it is a snapshot of etcd: use proa snapshot restore, or import the output of etcdctl get -w json";
   return otherForms.find(([, magic]) => beginsWith(head, magic))?.[0] ?? null;
 }
 
