@@ -65,7 +65,7 @@ function countedStream(rpc: StreamRpc, count: Count): StreamRpc {
         sink.end(status);
       };
       const receiver = rpc.open(call, {
-        ...sink,
+        send: (message) => sink.send(message),
         end,
         get unreadBytes() {
           return sink.unreadBytes;

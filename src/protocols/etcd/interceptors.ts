@@ -80,7 +80,7 @@ function openWhileLed(rpc: StreamRpc, ...[call, sink]: Parameters<StreamRpc["ope
     cancelTimer?.();
   };
   const receiver = rpc.open(call, {
-    ...sink,
+    send: (message) => sink.send(message),
     end(status) {
       stop();
       sink.end(status);
