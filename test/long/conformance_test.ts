@@ -1,0 +1,5 @@
+/** The conformance suite over every combination of protocol, transport, identity, space and entry node. */
+import { allSetups } from "../conformance/matrix.ts";
+import { conformanceSuite } from "../conformance/suite.ts";
+
+conformanceSuite(allSetups);
