@@ -1,53 +1,66 @@
-# Alerts for clusters of proa. Each says what is wrong, and which command looks into it.
-# `up` is that of the job `proa`; one job, or one more label of the targets, for each cluster keeps clusters apart.
+# Alert rules for proa. Each has a summary and a first command to run.
+# The rules expect the job name `proa`. To monitor several clusters, add a distinct target label for each.
 groups:
   - name: proa
     rules:
-      # Nothing can be written, or soon will not be.
+      # Availability.
       - alert: ProaNoLeader
         expr: proa_has_leader == 0
         for: 1m
         labels: { severity: critical }
         annotations:
-          summary: "{{ $labels.instance }} knows no leader: it takes no writes and no linearizable reads"
+          summary: "{{ $labels.instance }} has no leader: writes and linearizable reads fail"
           command: "proa cluster status -e {{ $labels.instance }}"
+      - alert: ProaAlarm
+        expr: proa_alarm == 1
+        labels: { severity: critical }
+        annotations:
+          summary: "Alarm {{ $labels.kind }} is active on {{ $labels.instance }}"
+          command: "proa doctor -e {{ $labels.instance }}"
+      - alert: ProaSpaceUnavailable
+        expr: proa_spaces_unavailable > 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.instance }} finds no leader for {{ $value }} spaces"
+          command: "proa doctor -e {{ $labels.instance }}"
       - alert: ProaMajorityDown
         expr: sum without (instance) (up{job="proa"}) <= count without (instance) (up{job="proa"}) / 2
         for: 1m
         labels: { severity: critical }
         annotations:
-          summary: "Only {{ $value }} nodes of {{ $labels.job }} answer, which is no majority"
+          summary: "Only {{ $value }} nodes of {{ $labels.job }} are up, which is not a majority"
           command: "proa cluster status"
       - alert: ProaOneFailureFromQuorumLoss
         expr: proa_failures_tolerated == 0 and proa_voters > 2
         for: 5m
         labels: { severity: critical }
         annotations:
-          summary: "The cluster of {{ $labels.instance }} stops taking writes when one more voter fails"
+          summary: "The cluster of {{ $labels.instance }} loses quorum if one more voter fails"
           command: "proa cluster status -e {{ $labels.instance }}"
       - alert: ProaNodeDown
         expr: up{job="proa"} == 0
         for: 2m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.instance }} does not answer"
+          summary: "{{ $labels.instance }} is down"
           command: "proa node status -e {{ $labels.instance }}"
       - alert: ProaPeerUnreachable
         expr: proa_peer_active == 0
         for: 2m
         labels: { severity: warning }
         annotations:
-          summary: "Node {{ $labels.peer }} does not answer the leader, {{ $labels.instance }}"
+          summary: "Node {{ $labels.peer }} does not respond to the leader, {{ $labels.instance }}"
           command: "proa cluster status -e {{ $labels.instance }}"
       - alert: ProaManyLeaderChanges
         expr: max without (instance) (increase(proa_leader_changes_total[15m])) >= 4
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $value | humanize }} leaders in 15 minutes: nodes are overloaded, or their network or disks are slow"
+          summary: "{{ $value | humanize }} leader changes in 15 minutes: nodes are overloaded, or their network or disks are slow"
           command: "proa cluster status --watch"
 
-      # Clients notice.
+      # Errors and latency.
       - alert: ProaFailedProposals
         expr: sum without (instance, reason) (increase(proa_proposals_failed_total{reason!="overloaded"}[15m])) > 5
         for: 15m # so that one failover does not raise it
@@ -60,7 +73,7 @@ groups:
         for: 10m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.instance }} refuses writes: more arrive than it can commit"
+          summary: "{{ $labels.instance }} is overloaded and rejects writes"
           command: "proa node status -e {{ $labels.instance }}"
       - alert: ProaFailedRequests
         expr: >-
@@ -85,30 +98,30 @@ groups:
         for: 10m
         labels: { severity: warning }
         annotations:
-          summary: "One in a hundred log entries takes {{ $value | humanizeDuration }} to commit: see disks and round trips"
+          summary: "p99 commit latency is {{ $value | humanizeDuration }}: check the disks and the network"
           command: "proa cluster status -e {{ $labels.instance }}"
 
-      # Why it is slow, or about to fail.
+      # Causes.
       - alert: ProaSlowFsync
         expr: histogram_quantile(0.99, rate(proa_fsync_duration_seconds_bucket[5m])) > 0.1
         for: 10m
         labels: { severity: warning }
         annotations:
-          summary: "The disk of {{ $labels.instance }} takes {{ $value | humanizeDuration }} for one in a hundred syncs"
+          summary: "p99 fsync latency on {{ $labels.instance }} is {{ $value | humanizeDuration }}"
           command: "iostat -x 5 3"
       - alert: ProaVerySlowFsync
         expr: histogram_quantile(0.99, rate(proa_fsync_duration_seconds_bucket[5m])) > 0.5
         for: 5m
         labels: { severity: critical }
         annotations:
-          summary: "The disk of {{ $labels.instance }} takes {{ $value | humanizeDuration }} for one in a hundred syncs, about as long as an election timeout"
+          summary: "p99 fsync latency on {{ $labels.instance }} is {{ $value | humanizeDuration }}, about as long as an election timeout"
           command: "iostat -x 5 3"
       - alert: ProaSlowApply
         expr: histogram_quantile(0.99, rate(proa_apply_duration_seconds_bucket[5m])) > 0.1
         for: 10m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.instance }} spends {{ $value | humanizeDuration }} at a time on applying entries, and answers nothing meanwhile"
+          summary: "p99 apply latency on {{ $labels.instance }} is {{ $value | humanizeDuration }}"
           command: "proa node status -e {{ $labels.instance }}"
       - alert: ProaSlowPeer
         expr: proa_peer_round_trip_seconds > 0.15
@@ -122,7 +135,7 @@ groups:
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: "Node {{ $labels.peer }} lags {{ $value }} log entries"
+          summary: "Node {{ $labels.peer }} is {{ $value }} log entries behind"
           command: "proa cluster status --watch -e {{ $labels.instance }}"
       - alert: ProaInternalErrors
         expr: increase(proa_internal_errors_total[15m]) > 0
@@ -141,7 +154,7 @@ groups:
         for: 15m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.instance }} refuses messages at its replicate port: another cluster, key or protocol, or a damaged network"
+          summary: "{{ $labels.instance }} receives corrupt peer messages, or messages for another cluster, key or protocol"
           command: "proa cluster status -e {{ $labels.instance }}"
       - alert: ProaVersionsDiffer
         expr: count without (version) (count without (instance, runtime) (proa_build_info)) > 1
@@ -151,16 +164,16 @@ groups:
           summary: "The nodes of {{ $labels.job }} run {{ $value }} versions: an upgrade was not finished"
           command: "proa cluster status"
 
-      # What runs out.
+      # Capacity.
       - alert: ProaDiskAlmostFull
         expr: proa_disk_available_bytes / proa_disk_size_bytes < 0.1
         for: 5m
         labels: { severity: critical }
         annotations:
-          summary: "The disk of {{ $labels.instance }} has {{ $value | humanizePercentage }} left: a node whose disk is full stops"
+          summary: "The disk of {{ $labels.instance }} has {{ $value | humanizePercentage }} free"
           command: "df -h"
       - alert: ProaDiskFillsUp
-        # A log that has just begun grows until its first snapshot: while there is plenty of room that means nothing.
+        # A new log grows until its first snapshot, so ignore the trend while the disk is mostly free.
         expr: >-
           predict_linear(proa_disk_available_bytes[4h], 24 * 3600) < 0
           and proa_disk_available_bytes / proa_disk_size_bytes < 0.4
@@ -174,7 +187,7 @@ groups:
         for: 10m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.instance }} has {{ $value | humanizePercentage }} of its file descriptors open, and refuses clients when it has no more"
+          summary: "{{ $labels.instance }} has {{ $value | humanizePercentage }} of its file descriptors open"
           command: "proa node status -e {{ $labels.instance }}"
       - alert: ProaBackupOverdue
         expr: min by (job) (proa_backup_age_seconds) > 2 * max by (job) (proa_backup_interval_seconds) + 300
@@ -188,5 +201,5 @@ groups:
         for: 10m
         labels: { severity: warning }
         annotations:
-          summary: "The certificate of the {{ $labels.kind }} at {{ $labels.instance }} ends within {{ $value | humanizeDuration }}: then nodes and clients refuse each other"
+          summary: "The certificate of the {{ $labels.kind }} at {{ $labels.instance }} expires in {{ $value | humanizeDuration }}"
           command: "proa cert show {{ $labels.instance }}"

@@ -69,7 +69,7 @@ tests:
         exp_alerts:
           - exp_labels: { severity: critical, job: proa }
             exp_annotations:
-              summary: Only 1 nodes of proa answer, which is no majority
+              summary: Only 1 nodes of proa are up, which is not a majority
               command: proa cluster status
 
   - name: one of three nodes is gone, as the leader sees it
@@ -149,3 +149,17 @@ tests:
         eval_time: 30m
         exp_samples:
           - { labels: '{alertname="ProaInternalErrors"}', value: 1 }
+
+  - name: an alarm, and a space without a leader
+    interval: 1m
+    input_series:
+      - { series: 'proa_alarm{instance="a",kind="NOSPACE"}', values: "1x5" }
+      - { series: 'proa_alarm{instance="a",kind="CORRUPT"}', values: "0x5" }
+      - { series: 'proa_spaces_unavailable{instance="a"}', values: "2x5" }
+      - { series: 'proa_spaces_unavailable{instance="b"}', values: "0x5" }
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 5m
+        exp_samples:
+          - { labels: '{alertname="ProaAlarm"}', value: 1 }
+          - { labels: '{alertname="ProaSpaceUnavailable"}', value: 1 }

@@ -3,11 +3,12 @@ import type { Metric, Readings } from "./metric.ts";
 import { nodeMetrics } from "./node_metrics.ts";
 import type { Sample } from "./sample.ts";
 import { spaceMetrics } from "./space_metrics.ts";
+import { healthMetrics } from "./health_metrics.ts";
 
 /** The space of which there are all figures. */
 const space = "default";
 
-export const metrics: readonly Metric[] = [...spaceMetrics.map(inSpace), ...nodeMetrics];
+export const metrics: readonly Metric[] = [...spaceMetrics.map(inSpace), ...healthMetrics, ...nodeMetrics];
 
 /** The values of one metric; none where this node has none. */
 export function samplesOf({ read }: Metric, readings: Readings): readonly Sample[] {
