@@ -26,7 +26,7 @@ export function refuseNowhere(settings: NodeSettings): void {
  * A list with a slip in it must not pass unnoticed in a cluster that is as it was made. Once its members have changed, the
  * list only says where nodes are: who belongs to the cluster is written in its log.
  */
-export function refuseOtherMembers(node: Node, { id, servers, data }: NodeSettings): void {
+export function refuseOtherMembers(node: Pick<Node, "inspect">, { id, servers, data }: NodeSettings): void {
   const { memberships } = node.inspect(0).log;
   const members = membersOf(memberships.current);
   const listed = servers.map((server) => server.id);
