@@ -22,7 +22,8 @@ test.skipIf(reason !== null)(
     inTempDirectory(async (cwd) => {
       const [port, peer, service] = await freePorts(3);
       const url = `http://127.0.0.1:${port}`;
-      const attempt = (...args) => run("etcdctl", ["--endpoints", url, "--dial-timeout=20s", "--command-timeout=20s", ...args], { cwd });
+      const attempt = (...args) =>
+        run("etcdctl", ["--endpoints", url, "--dial-timeout=20s", "--command-timeout=20s", ...args], { cwd });
       const ctl = async (...args) => {
         const { status, stdout, stderr } = await attempt(...args);
         expect(status === 0 ? "" : stderr).toBe("");
@@ -33,7 +34,12 @@ test.skipIf(reason !== null)(
         const child = spawn(program, args, { cwd, stdio: "ignore" });
         const exited = once(child, "exit");
         try {
-          await until("the store serves", () => fetch(`${url}/health`).then(({ ok }) => ok, () => false));
+          await until("the store serves", () =>
+            fetch(`${url}/health`).then(
+              ({ ok }) => ok,
+              () => false,
+            ),
+          );
           return await body();
         } finally {
           child.kill();
@@ -43,10 +49,18 @@ test.skipIf(reason !== null)(
       const contents = async () => {
         const listings = [43, 45, 47, 0].map((rev) => root("get", "", "--prefix", `--rev=${rev}`, "-w=fields"));
         const others = [root("lease", "list"), root("role", "get", "app"), root("user", "get", "ada")];
-        return (await Promise.all([...listings, ...others])).join("").replaceAll(/^"(ClusterID|MemberID|RaftTerm).*/gm, "");
+        return (await Promise.all([...listings, ...others]))
+          .join("")
+          .replaceAll(/^"(ClusterID|MemberID|RaftTerm).*/gm, "");
       };
 
-      const urls = ["--listen-client-urls", url, "--advertise-client-urls", url, `--listen-peer-urls=http://127.0.0.1:${peer}`];
+      const urls = [
+        "--listen-client-urls",
+        url,
+        "--advertise-client-urls",
+        url,
+        `--listen-peer-urls=http://127.0.0.1:${peer}`,
+      ];
       const before = await serving("etcd", ["--data-dir=etcd", "--bcrypt-cost=4", ...urls], async () => {
         await fill(ctl, url);
         await root("snapshot", "save", "etcd.db");
@@ -54,10 +68,11 @@ test.skipIf(reason !== null)(
       });
 
       const node = (data) => ["--id=1", `--servers=1,127.0.0.1:${peer},127.0.0.1:${service}`, `--data=${data}`];
-      const restore = (file, data, ...flags) => run(proaBinary(), ["snapshot", "restore", file, ...node(data), ...flags], { cwd });
+      const restore = (file, data, ...flags) =>
+        run(proaBinary(), ["snapshot", "restore", file, ...node(data), ...flags], { cwd });
       const start = (data) => ["node", "start", ...node(data), `--etcd-port=${port}`];
       const restored = await restore("etcd.db", "a");
-expect(restored.stderr + restored.stdout).toContain("restored revision 49, 40 keys");
+      expect(restored.stderr + restored.stdout).toContain("restored revision 49, 40 keys");
       await serving(proaBinary(), start("a"), async () => {
         expect(await contents()).toBe(before);
         expect((await attempt("--user=root:secret", "get", "k", "--rev=42")).stderr).toContain("compacted");
@@ -69,7 +84,9 @@ expect(restored.stderr + restored.stdout).toContain("restored revision 49, 40 ke
         await root("snapshot", "save", "proa.db");
       });
 
-      expect((await restore("proa.db", "b", "--bump-revision=1000", "--mark-compacted")).stdout).toContain("revision 1050");
+      expect((await restore("proa.db", "b", "--bump-revision=1000", "--mark-compacted")).stdout).toContain(
+        "revision 1050",
+      );
       await serving(proaBinary(), start("b"), async () => {
         expect((await attempt("--user=root:secret", "get", "k", "--rev=1049")).stderr).toContain("compacted");
         expect(await root("put", "k", "v", "-w=fields")).toContain('"Revision" : 1051');
