@@ -1,5 +1,6 @@
 /** Runs every behaviour in every given setup, and checks the audit logs and the metrics after each. */
 import { expect, test } from "bun:test";
+import { internalErrorCounts } from "../../src/net/http/failure_boundary.ts";
 import { until } from "../helpers/until.ts";
 import { type Behaviour, behaviours, type Scene } from "./behaviours.ts";
 import type { Client, Target } from "./client.ts";
@@ -33,9 +34,11 @@ export function conformanceSuite(setups: readonly Setup[]): void {
   for (const transport of ["plain", "TLS"] as const) {
     const selected = setups.filter((setup) => setup.transport === transport);
     test(`all protocols conform in ${selected.length} ${transport} setups`, async () => {
+      const errorsBefore = { ...internalErrorCounts };
       const cluster = await ConformanceCluster.start(transport);
       try {
         for (const setup of selected) await runSetup(cluster, setup);
+        expect(internalErrorCounts).toEqual(errorsBefore);
       } finally {
         await cluster.stop();
       }

@@ -2,14 +2,16 @@
 import { grpcCodes, type GrpcStatus } from "../../net/http2/mod.ts";
 import type { RequestCounts } from "../../service/metrics/request_counts.ts";
 import { statusOfError } from "./errors.ts";
-import type { Reply, Rpc, StreamRpc, UnaryRpc } from "./rpc.ts";
+import { openObserved, type Reply, type Rpc, type UnaryRpc } from "./rpc.ts";
 
 type Count = (code: number) => void;
 
 export function counted(rpc: Rpc, requests: RequestCounts): Rpc {
   const method = rpc.path.slice(rpc.path.lastIndexOf(".") + 1);
   const count: Count = (code) => requests.addEtcd(method, code);
-  return rpc.kind === "unary" ? countedUnary(rpc, count) : countedStream(rpc, count);
+  return rpc.kind === "unary"
+    ? countedUnary(rpc, count)
+    : { ...rpc, open: (...stream) => openObserved(rpc, stream, count) };
 }
 
 function countedUnary(rpc: UnaryRpc, count: Count): UnaryRpc {
@@ -49,37 +51,4 @@ class CountedReply implements Reply {
     this.count(status?.code ?? grpcCodes.ok);
     this.reply.end(status);
   }
-}
-
-function countedStream(rpc: StreamRpc, count: Count): StreamRpc {
-  return {
-    ...rpc,
-    open(call, sink) {
-      let isOpen = true;
-      const countOnce: Count = (code) => {
-        if (isOpen) count(code);
-        isOpen = false;
-      };
-      const end: typeof sink.end = (status) => {
-        countOnce(status?.code ?? grpcCodes.ok);
-        sink.end(status);
-      };
-      const receiver = rpc.open(call, {
-        send: (message) => sink.send(message),
-        end,
-        get unreadBytes() {
-          return sink.unreadBytes;
-        },
-      });
-      return {
-        message: (request) => receiver.message(request),
-        ended: () => receiver.ended(),
-        drained: () => receiver.drained?.(),
-        cancelled() {
-          countOnce(grpcCodes.cancelled);
-          receiver.cancelled();
-        },
-      };
-    },
-  };
 }

@@ -2,7 +2,7 @@
 import type { EtcdContext } from "./context.ts";
 import { type EtcdError, etcdError } from "./errors.ts";
 import type { Members } from "./members.ts";
-import { refusedStream, type Rpc, type RpcCall, type StreamRpc, type UnaryRpc } from "./rpc.ts";
+import { openObserved, refusedStream, type Rpc, type RpcCall, type StreamRpc, type UnaryRpc } from "./rpc.ts";
 
 /** How long an open stream that requires a leader survives without one. An ordinary election is shorter. Milliseconds. */
 const leaderlessMsMax = 3000;
@@ -70,7 +70,6 @@ function openWhileLed(rpc: StreamRpc, ...[call, sink]: Parameters<StreamRpc["ope
       cancelTimer = null;
     } else
       cancelTimer ??= clock.at(clock.now() + leaderlessMsMax, () => {
-        stop();
         receiver.cancelled();
         sink.end(etcdError("noLeader"));
       });
@@ -79,23 +78,6 @@ function openWhileLed(rpc: StreamRpc, ...[call, sink]: Parameters<StreamRpc["ope
     stopListening();
     cancelTimer?.();
   };
-  const receiver = rpc.open(call, {
-    send: (message) => sink.send(message),
-    end(status) {
-      stop();
-      sink.end(status);
-    },
-    get unreadBytes() {
-      return sink.unreadBytes;
-    },
-  });
-  return {
-    message: (request) => receiver.message(request),
-    ended: () => receiver.ended(),
-    drained: () => receiver.drained?.(),
-    cancelled() {
-      stop();
-      receiver.cancelled();
-    },
-  };
+  const receiver = openObserved(rpc, [call, sink], stop);
+  return receiver;
 }

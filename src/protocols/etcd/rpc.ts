@@ -194,3 +194,36 @@ function openStream(
     cancelled: () => receiver.cancelled(),
   };
 }
+
+/** Opens `rpc`, and calls `onEnd` once with the status code when either side ends the stream. */
+export function openObserved(
+  rpc: StreamRpc,
+  [call, sink]: Parameters<StreamRpc["open"]>,
+  onEnd: (code: number) => void,
+): ReturnType<StreamRpc["open"]> {
+  let isOpen = true;
+  const end = (code: number): void => {
+    if (isOpen) onEnd(code);
+    isOpen = false;
+  };
+  const receiver = rpc.open(call, {
+    send: (message) => sink.send(message),
+    ...(sink.sendEncoded && { sendEncoded: sink.sendEncoded }),
+    end(status) {
+      end(status?.code ?? grpcCodes.ok);
+      sink.end(status);
+    },
+    get unreadBytes() {
+      return sink.unreadBytes;
+    },
+  });
+  return {
+    message: (request) => receiver.message(request),
+    ended: () => receiver.ended(),
+    drained: () => receiver.drained?.(),
+    cancelled() {
+      end(grpcCodes.cancelled);
+      receiver.cancelled();
+    },
+  };
+}
