@@ -13,6 +13,7 @@ import { err, out } from "./output/output.ts";
 import { withVariableNamed } from "./client/endpoints.ts";
 import { secureRequests } from "./client/security.ts";
 import { explainedByPorts } from "./client/replicate_ports.ts";
+import { hideProxyVariables } from "./process/proxy_variables.ts";
 import { exitOfSignal } from "./process/stop_signals.ts";
 import { unreachable } from "../src/lib/assert.ts";
 import { ProaError } from "../src/lib/errors.ts";
@@ -20,7 +21,7 @@ import type { Runtime } from "../src/runtime/runtime.ts";
 
 /** Runs the command line of this process and ends it; never returns. */
 export async function main(runtime: Runtime): Promise<never> {
-  for (const name of proxyVariables) Reflect.deleteProperty(process.env, name);
+  hideProxyVariables();
   const argv = process.argv.slice(2);
   const env = process.env;
   const json = wantsJson(argv, env);
@@ -52,9 +53,6 @@ function endByDefault(fail: (error: unknown) => never): void {
     });
   }
 }
-
-/** Nodes are asked directly: through an HTTP proxy an unsent request looks like a lost one. */
-const proxyVariables = ["HTTP_PROXY", "HTTPS_PROXY", "ALL_PROXY"].flatMap((name) => [name, name.toLowerCase()]);
 
 interface Surroundings {
   readonly runtime: Runtime;

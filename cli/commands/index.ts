@@ -20,6 +20,8 @@ import { manCommands } from "./man/commands.ts";
 import { nodeCommands } from "./node/commands.ts";
 import { probeCommands } from "./probe/commands.ts";
 import { roleCommands } from "./role/commands.ts";
+import { runCommands } from "./run/commands.ts";
+import { shellCommands } from "./shell/commands.ts";
 import { simCommands } from "./sim/commands.ts";
 import { snapshotCommands } from "./snapshot/commands.ts";
 import { spaceCommands } from "./space/commands.ts";
@@ -34,6 +36,8 @@ export const commands: readonly Command[] = [
   ...kvStreamCommands,
   ...leaseCommands,
   ...lockCommands,
+  ...runCommands,
+  ...shellCommands,
   ...contextCommands,
   ...leaderCommands,
   ...clusterCommands,

@@ -1,4 +1,7 @@
-/** Keys and values of a `.env` file: names, `=`, and values as shells and dotenv write them. Variables in values stay as they are written. */
+/**
+ * Reads `.env` files as shells and dotenv write them, without expanding variables. The dotenv parsers are not used because
+ * they skip malformed lines and cut `a#b` to `a` without an error.
+ */
 import { badLine, pairOf } from "./pair.ts";
 import type { Pair } from "./pair.ts";
 import { curlyQuoteProblem } from "../input/curly_quotes.ts";
@@ -7,6 +10,7 @@ import type { Line } from "../input/line_reader.ts";
 import { utf8Text } from "../../src/client/keys/key_text.ts";
 import { notUtf8 } from "../../src/lib/text_encoding.ts";
 
+export const envName = /^[A-Za-z_][A-Za-z0-9_.-]*$/;
 const assignment = /^\s*(?:export\s+)?([A-Za-z_][A-Za-z0-9_.-]*)\s*=[ \t]*(.*)$/s;
 
 /** The longest value with quotes around it, over all its lines. Characters. */
@@ -21,6 +25,8 @@ export function isAssignment(line: string): boolean {
 interface Open {
   readonly name: string;
   readonly line: number;
+  /** Empty for a value without quotes. */
+  readonly quote: string;
   text: string;
 }
 
@@ -28,38 +34,56 @@ interface Open {
 export class EnvReader {
   private open: Open | null = null;
 
+  /** `isGuess`: neither the file name nor --from says that the input is a `.env` file. */
+  constructor(private readonly isGuess: boolean) {}
+
   /** The pair that ends with this line; null where none does. */
   push({ number, bytes }: Line): Pair | null {
     const text = utf8Text(bytes);
     if (text === null) throw badLine(number, `it ${notUtf8}`);
     if (this.open !== null) {
       this.open.text += `\n${text}`;
-      return this.closed(this.open);
+      if (this.open.text.length > valueLengthMax) this.finish();
+      return text.includes(this.open.quote) ? this.closed(this.open) : null;
     }
     if (/^\s*(?:#|$)/.test(text)) return null;
     const [, name, value = ""] = assignment.exec(text) ?? [];
     if (name === undefined) throw badLine(number, "it is not NAME=VALUE", "a comment begins with #");
-    if (/;\s*export\s+\w+=/.test(value)) throw badLine(number, "it sets several variables", "make a line of each");
+    const quote = /^["'`]/.exec(value)?.[0] ?? "";
+    if (quote === "" && /;\s*export\s+\w+=/.test(value))
+      throw badLine(number, "it sets several variables", "make a line of each");
+    if (this.isGuess && isAmbiguous(name, value))
+      throw badLine(
+        number,
+        "its value depends on the format",
+        "name the format: --from env, --from properties or --from toml",
+      );
     const problem = value.startsWith("$'") ? "proa does not read the quotes $'…' of bash" : curlyQuoteProblem(value);
     if (problem !== null) throw badLine(number, problem, "JSON holds every value: direnv export json, or jq -n env");
-    if (!/^["']/.test(value)) return pairOf({ key: name, value: value.replace(/(?:^|\s+)#.*$/, "").trimEnd() }, number);
-    return this.closed({ name, line: number, text: value });
+    return this.closed({ name, line: number, quote, text: value });
   }
 
   /** Throws USAGE where a quote is still open. */
   finish(): void {
-    if (this.open !== null) throw badLine(this.open.line, "a quote is not closed");
+    if (this.open !== null)
+      throw badLine(this.open.line, this.open.quote === "" ? "the value is incomplete" : "a quote is not closed");
   }
 
   private closed(open: Open): Pair | null {
     const { name, line, text } = open;
-    const quoted = /^"((?:[^"\\]|\\.)*)"\s*(.*)$/s.exec(text) ?? /^'([^']*)'\s*(.*)$/s.exec(text);
-    this.open = quoted === null ? open : null;
-    if (quoted === null) {
-      if (text.length > valueLengthMax) throw badLine(line, "a quote is not closed");
-      return null;
+    if (open.quote === "") {
+      const continues = text.startsWith("-----BEGIN ") ? !text.includes("-----END ") : /^[^#]*[\s,]\\$/.test(text);
+      this.open = continues ? open : null;
+      const value = text
+        .replaceAll("\\\n", "")
+        .replace(/(?:^|\s)#.*$/, "")
+        .trimEnd();
+      return continues ? null : pairOf({ key: name, value }, line);
     }
-    const [, content = "", rest = ""] = quoted;
+    const end = closingQuote(text, open.quote);
+    this.open = end === -1 ? open : null;
+    if (end === -1) return null;
+    const [content, rest] = [text.slice(1, end), text.slice(end + 1).trim()];
     if (text.startsWith('"') && windowsPath.test(content))
       throw badLine(
         line,
@@ -67,11 +91,48 @@ export class EnvReader {
         "put single quotes around it",
       );
     if (rest !== "" && !rest.startsWith("#")) throw badLine(line, "text follows the quote that closes the value");
-    return pairOf({ key: name, value: text.startsWith('"') ? unescaped(content) : content }, line);
+    return pairOf(
+      {
+        key: name,
+        value: text.startsWith('"')
+          ? unescaped(content)
+          : open.quote === "'"
+            ? content.replaceAll(escapedQuote, "'")
+            : content,
+      },
+      line,
+    );
   }
 }
 
-const characterOf: Readonly<Record<string, string>> = { n: "\n", r: "\r", t: "\t", '"': '"', "\\": "\\", $: "$" };
+/** How shells write a single quote inside single quotes. */
+const escapedQuote = "'\\''";
+
+function closingQuote(text: string, quote: string): number {
+  for (let at = 1; at < text.length; at++) {
+    if (quote === '"' && text[at] === "\\") at++;
+    else if (quote === "'" && text.startsWith(escapedQuote, at)) at += escapedQuote.length - 1;
+    else if (text[at] === quote) return at;
+  }
+  return -1;
+}
+
+/** Whether Java properties or TOML would give another value: by their escapes, or a # after a lower-case name. */
+function isAmbiguous(name: string, value: string): boolean {
+  if (/^['`]/.test(value)) return false;
+  if (/\\(?:u[0-9a-f]{4}|[:=#!])/i.test(value.replaceAll("\\\\", ""))) return true;
+  return !value.startsWith('"') && /[a-z]/.test(name) && /(?:^|\s)#|\\/.test(value);
+}
+
+const characterOf: Readonly<Record<string, string>> = {
+  n: "\n",
+  r: "\r",
+  t: "\t",
+  '"': '"',
+  "\\": "\\",
+  $: "$",
+  "`": "`",
+};
 
 function unescaped(text: string): string {
   return text.replace(/\\(.)/gs, (escape, character: string) => characterOf[character] ?? escape);

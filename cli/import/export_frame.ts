@@ -1,11 +1,14 @@
 /** The first and last line of what `proa kv export` writes: they tell an export that is cut off from a whole one. */
 import { badLine } from "./pair.ts";
 import { ProaError } from "../../src/lib/errors.ts";
+import { bytesOfJson } from "../../src/client/keys/key_text.ts";
 
 /** What the first line of an export says that it is. */
 export const exportFormat = { format: "proa-export", version: 1 } as const;
 
 export class ExportFrame {
+  /** The prefix that the export was limited to. */
+  prefix: Uint8Array = new Uint8Array();
   private isExport = false;
   private isFirst = true;
   /** The number of keys that the last line names; null before it. */
@@ -20,6 +23,7 @@ export class ExportFrame {
       if (value["format"] !== exportFormat.format || value["version"] !== exportFormat.version)
         throw badLine(line, "it is another format", "--from json makes a key of each of its names");
       this.isExport = true;
+      this.prefix = bytesOfJson("prefix", value) ?? this.prefix;
       return true;
     }
     if (!this.isExport || value["end"] !== true) return false;

@@ -9,6 +9,7 @@ import { isRecord, readJson, repeatedName } from "../../src/lib/json.ts";
 import type { JsonReading } from "../../src/lib/json.ts";
 import { base64Decode } from "../../src/client/keys/key_text.ts";
 import { decodeText, notUtf8 } from "../../src/lib/text_encoding.ts";
+import { Base64Guard } from "./base64_guard.ts";
 
 export type JsonForm = "proa" | "etcd" | "consul" | "json";
 
@@ -23,7 +24,12 @@ const nothing: KeyedObject = { names: [], pairs: [] };
 
 /** Reads pieces of JSON in their order. */
 export class JsonReader {
-  private readonly frame = new ExportFrame();
+  readonly frame = new ExportFrame();
+  /** The keys that were skipped because their value is null. */
+  readonly nulls: string[] = [];
+  /** Whether a nested object became a single value. */
+  hasNested = false;
+  private readonly guard = new Base64Guard();
   /** What the latest piece was. */
   form: JsonForm;
   /** Keys of etcdctl before the first that has a value: if none has, they were asked for without their values. */
@@ -39,7 +45,9 @@ export class JsonReader {
   /** The pairs up to `piece`, in their order; its own may follow with the next one. Throws USAGE. */
   push(piece: JsonPiece): readonly Pair[] {
     const { latest } = this;
-    const pairs = this.read(piece);
+    const read = this.read(piece);
+    const isAmbiguous = this.from === null && this.form === "proa" && piece.place === "element";
+    const pairs = isAmbiguous ? read.flatMap((pair) => this.guard.push(pair)) : [...this.guard.finish(), ...read];
     if (this.latest !== latest || latest === nothing || pairs.length === 0) return pairs;
     this.latest = nothing;
     return [...latest.pairs, ...pairs];
@@ -63,8 +71,16 @@ export class JsonReader {
     if (this.form === "etcd") return this.withValues(etcdPair(value, line), "value" in value);
     if (this.form === "consul") return [consulPair(value, line)];
     if (this.form === "json" && place === "alone") {
+      for (const [name, member] of Object.entries(value)) {
+        if (member === null) this.nulls.push(name);
+        this.hasNested ||= isRecord(member);
+      }
       const pairs = memberPairs(value, bytes, line);
       return this.from === null ? this.afterNext(Object.keys(value), pairs, line) : pairs;
+    }
+    if (typeof value["key"] === "string" && value["value"] === null) {
+      this.nulls.push(value["key"]);
+      return [];
     }
     return [pairOf(withText(value, bytes), line)];
   }
@@ -105,7 +121,7 @@ export class JsonReader {
       throw badLine(first.line, reason, "leave --keys-only out; --from etcd imports empty values");
     }
     this.frame.check(keys);
-    return this.latest.pairs;
+    return [...this.latest.pairs, ...this.guard.finish()];
   }
 }
 
@@ -194,9 +210,7 @@ function withText(value: Fields, bytes: Uint8Array): Fields {
 /** Each name is a key. */
 function memberPairs(value: Fields, bytes: Uint8Array, line: number): readonly Pair[] {
   const isText = Object.values(value).every((member) => typeof member === "string");
-  return Object.entries(isText ? value : readTextOfJson(bytes)).map(([key, text]) => {
-    if (text === null)
-      throw badLine(line, `${JSON.stringify(key)} is null, which is no value`, "leave it out, or make it a text");
-    return pairOf({ key, value: text }, line);
-  });
+  return Object.entries(isText ? value : readTextOfJson(bytes)).flatMap(([key, text]) =>
+    text === null ? [] : pairOf({ key, value: text }, line),
+  );
 }

@@ -4,7 +4,7 @@ import { ProaError } from "../../src/lib/errors.ts";
 import type { PutCommand } from "../../src/wire/mod.ts";
 
 export interface Pair {
-  /** The line on which it begins, from 1. */
+  /** The line on which it begins, from 1; 0 if the format has no line for it. */
   readonly line: number;
   readonly command: PutCommand;
   /** What the file says of the key and a store of another cluster cannot take over. */
@@ -50,11 +50,14 @@ function commandOf(put: Fields, line: number): PutCommand {
     return putCommandOf(put);
   } catch (error) {
     if (!(error instanceof ProaError)) throw error;
-    throw badLine(line, error.message.replace(/^Cannot [^:]*: /, ""));
+    throw badLine(
+      line,
+      error.message.replace(/^Cannot [^:]*: /, () => (line === 0 ? `${JSON.stringify(put["key"])}: ` : "")),
+    );
   }
 }
 
 /** Why a line cannot be imported. */
 export function badLine(line: number, reason: string, hint = "see proa help kv import"): ProaError {
-  return new ProaError("USAGE", `Cannot import line ${String(line)}: ${reason}`, { hint });
+  return new ProaError("USAGE", `Cannot import${line === 0 ? "" : ` line ${line}`}: ${reason}`, { hint });
 }

@@ -1,4 +1,4 @@
-/** Reads a file of any form that an import takes, and recognises the form by how the file begins. */
+/** Opens the input of an import. The format comes from --from, the file name or the first lines, in that order. */
 import { EnvReader, isAssignment } from "./env_pairs.ts";
 import { JsonReader } from "./json_pairs.ts";
 import type { JsonForm } from "./json_pairs.ts";
@@ -7,15 +7,15 @@ import type { JsonPiece } from "./json_splitter.ts";
 import { badLine } from "./pair.ts";
 import type { Pair } from "./pair.ts";
 import { layoutOf } from "./table_layout.ts";
-import type { Separator } from "./table_layout.ts";
-import { pairsOfTable } from "./table_pairs.ts";
+import type { ColumnNames, Separator, TableLayout } from "./table_layout.ts";
+import { ignoredColumns, pairsOfTable } from "./table_pairs.ts";
 import { linesIn } from "../input/line_reader.ts";
 import { textIn } from "../input/text_chunks.ts";
 import { ProaError } from "../../src/lib/errors.ts";
 import { notUtf8 } from "../../src/lib/text_encoding.ts";
+import { readDocument, type DocumentForm } from "./documents.ts";
 
-export const forms = ["proa", "etcd", "consul", "json", "csv", "tsv", "env"] as const;
-export type Form = (typeof forms)[number];
+export type Form = JsonForm | DocumentForm | "csv" | "tsv" | "env" | "directory";
 type Chunks = AsyncGenerator<Uint8Array, void, void>;
 
 /** How much is looked at to tell the form of a file. Bytes. */
@@ -27,31 +27,96 @@ export interface Source {
   readonly form: Form;
   /** Lines above the header of a table, which hold no keys. */
   readonly titleLines: number;
+  /** What the user should know about the input. Complete once all pairs have been read. */
+  readonly notes?: readonly string[];
+  /** The prefix that a proa export was limited to. Known once the first pairs have been read. */
+  readonly exportPrefix?: Uint8Array;
+  /** Whether a nested JSON object became a single value. */
+  readonly hasNested?: boolean;
   /** All keys, in their order. Throws USAGE. */
-  pairs(): AsyncGenerator<readonly Pair[], void, void>;
+  pairs(): AsyncIterable<readonly Pair[]> | Iterable<readonly Pair[]>;
 }
 
-/** The file that `chunks` are, in UTF-8. `from` null: its form is recognised. Throws USAGE for one that is not known. */
-export async function sourceOf(chunks: Chunks, from: Form | null): Promise<Source> {
+export interface SourceOptions extends ColumnNames {
+  /** The path of the file. */
+  readonly file?: string;
+  /** Reads JSON as a nested document, and never looks for the output of another tool in it. */
+  readonly flatten?: boolean;
+}
+
+const formsByName: readonly (readonly [RegExp, Form])[] = [
+  [/\.ya?ml$/i, "yaml"],
+  [/\.toml$/i, "toml"],
+  [/\.properties$/i, "properties"],
+  [/\.env(?:rc|\.(?!jsonl?$|[ct]sv$)[\w.-]+)?$/i, "env"],
+];
+
+const tomlSection = /^\s*\[\[?\s*(?!(?:true|false|null)\])[A-Za-z_][\w .'"/-]*\]\]?\s*(?:#.*)?$/;
+const yamlStart = /^\s*(?:---|%YAML|(?:[\p{L}\d_./-]+|"[^"]*"|'[^']*'):(?:\s|$))/u;
+
+/** The source for `chunks`, which are UTF-8. `named` is the value of --from. Throws USAGE for an unknown format. */
+export async function sourceOf(chunks: Chunks, named: Form | null, options: SourceOptions = {}): Promise<Source> {
+  const { file = "-", flatten = false } = options;
   const { head, all } = await withHead(chunks);
   const text = new TextDecoder().decode(head);
+  const lines = text.split(/[\r\n]+/).filter((line) => !/^\s*(?:#|$)/.test(line));
+  const [first = ""] = lines;
+  const from = named ?? formOfName(file) ?? (isToml(lines) ? "toml" : null);
+  if (from === "yaml" || from === "toml" || from === "properties") return documentSource(all, from, flatten);
   if (from === null ? /^\s*(?:[[{]|$)/.test(text) : isJsonForm(from)) {
+    if (flatten && (from ?? "json") === "json") return documentSource(all, "json", true);
     return new JsonSource(all, from !== null && isJsonForm(from) ? from : null);
   }
-  const first = text.split(/[\r\n]+/).find((line) => !/^\s*(?:#|$)/.test(line)) ?? "";
   // A value may hold what looks like a header. Excel writes sep=; above a table.
-  const isEnv = from === "env" || (from === null && isAssignment(first) && !/^"?sep=.?"?$/i.test(first));
-  const layout = isEnv ? null : layoutOf(text, separatorsOf(from));
-  if (layout !== null) {
-    const form = layout.separator === "\t" ? "tsv" : "csv";
-    const table = (): AsyncGenerator<readonly Pair[], void, void> =>
-      pairsOfTable(textIn(all, layout.start), layout, from !== null);
-    return { form, titleLines: layout.headerLine - 1, pairs: table };
-  }
-  if (isEnv) return { form: "env", titleLines: 0, pairs: () => pairsOfEnv(all) };
+  if (from === "env" || (from === null && (first === "" || isAssignment(first)) && !/^"?sep=[,;|\t]"?$/i.test(first)))
+    return { form: "env", titleLines: 0, pairs: () => pairsOfEnv(all, from === null) };
+  const layout = layoutOf(text, separatorsOf(from), options);
+  // A title above a table may look like YAML, and an indented line of YAML may look like a header.
+  const isTable =
+    /\.[ct]sv$/i.test(file) ||
+    (layout !== null && first !== "---" && !/^(?:\s|[^\r\n]*: )/.test(text.slice(layout.start)));
+  const isErrorText = /^(?:error|fatal|proa|curl): /i.test(first); // of the program at the other end of the pipe
+  if (from === null && yamlStart.test(first) && !isTable && !isErrorText) return documentSource(all, "yaml", flatten);
+  if (layout !== null) return tableSource(all, layout, from !== null);
   if (first.includes("\uFFFD"))
     throw badLine(text.split("\n").findIndex((line) => line.includes("\uFFFD")) + 1, `it ${notUtf8}`);
   throw unknownForm(first, from);
+}
+
+/** The format that a file name implies. JSON and tables are recognized by their content. */
+export function formOfName(file: string): Form | null {
+  return formsByName.find(([name]) => name.test(file))?.[1] ?? null;
+}
+
+/** Whether the input has a section header that is not inside a multi-line value. */
+function isToml(lines: readonly string[]): boolean {
+  const at = lines.findIndex((line) => tomlSection.test(line));
+  return (
+    at !== -1 &&
+    lines
+      .slice(0, at)
+      .every((line) => isAssignment(line) && /^[^=]*=\s*(?:[^\s"'`]|"(?:[^"\\]|\\.)*"|'[^']*')/.test(line))
+  );
+}
+
+async function documentSource(chunks: Chunks, form: DocumentForm, isPlain: boolean): Promise<Source> {
+  const { pairs, nulls } = await readDocument(chunks, form, isPlain);
+  return { form, titleLines: 0, notes: nullNotes(nulls), pairs: () => [pairs] };
+}
+
+function tableSource(chunks: Chunks, layout: TableLayout, isNamed: boolean): Source {
+  const ignored = ignoredColumns(layout.columns);
+  return {
+    form: layout.separator === "\t" ? "tsv" : "csv",
+    titleLines: layout.headerLine - 1,
+    notes: ignored.length === 0 ? [] : [`ignored columns: ${ignored.join(", ")}`],
+    pairs: () => pairsOfTable(textIn(chunks, layout.start), layout, isNamed),
+  };
+}
+
+function nullNotes(nulls: readonly string[]): readonly string[] {
+  const shown = nulls.slice(0, 10).join(", ") + (nulls.length > 10 ? ", …" : "");
+  return nulls.length === 0 ? [] : [`skipped ${nulls.length} null values: ${shown}`];
 }
 
 class JsonSource implements Source {
@@ -69,6 +134,18 @@ class JsonSource implements Source {
 
   get form(): Form {
     return this.reader.form;
+  }
+
+  get notes(): readonly string[] {
+    return nullNotes(this.reader.nulls);
+  }
+
+  get exportPrefix(): Uint8Array {
+    return this.reader.frame.prefix;
+  }
+
+  get hasNested(): boolean {
+    return this.reader.hasNested;
   }
 
   async *pairs(): AsyncGenerator<readonly Pair[], void, void> {
@@ -98,7 +175,6 @@ const remedies: readonly (readonly [RegExp, string])[] = [
   [/^(?:put|get|del)[ \t]/, "proa kv batch runs such lines"],
   [/^"ClusterID" *:/, 'etcdctl get --prefix "" -w json writes what can be imported'],
   [/^\d+\) |^\*\d+$|^SET /, "redis-cli --json writes what can be imported; see docs/guides/importing.md"],
-  [/^apiVersion:/, "kubectl get -o json writes what can be imported"],
   [/^</, "it is a page of a web server, perhaps with an error"],
 ];
 
@@ -106,12 +182,13 @@ function unknownForm(first: string, from: Form | null): ProaError {
   const shown = JSON.stringify(first.slice(0, 40));
   if (from !== null) {
     return new ProaError("USAGE", `Cannot import the table: no column of its first lines is called key`, {
-      hint: `it begins with ${shown}; a header names the columns, such as key and value, with ${from === "tsv" ? "tabs" : "commas or semicolons"} between`,
+      hint: `it begins with ${shown}; a header names the columns, such as key and value, with ${from === "tsv" ? "tabs" : "commas or semicolons"} between; --key-column and --value-column select other names`,
     });
   }
   const hint =
     remedies.find(([form]) => form.test(first))?.[1] ??
-    "call the columns of a table key and value; where it has no header: (echo key,value; cat FILE) | proa kv import";
+    "name the format with --from, or the columns of a table with --key-column and --value-column; " +
+      "for a table without a header: (echo key,value; cat FILE) | proa kv import";
   return new ProaError(
     "USAGE",
     `Cannot import line 1: it is no JSON object, no header of a table and no NAME=VALUE: ${shown}`,
@@ -122,7 +199,7 @@ function unknownForm(first: string, from: Form | null): ProaError {
 /** What comes first of `chunks`, enough to tell the form, and all of them. */
 async function withHead(chunks: Chunks): Promise<{ readonly head: Uint8Array; readonly all: Chunks }> {
   let head: Uint8Array = new Uint8Array();
-  while (head.length < headBytes && !/^\s*[[{]/.test(new TextDecoder().decode(head.subarray(0, 64)))) {
+  while (head.length < headBytes && !/^\s*(?:\[\s*)?\{/.test(new TextDecoder().decode(head.subarray(0, 64)))) {
     const next = await chunks.next();
     if (next.done === true) break;
     head = Buffer.concat([head, next.value]);
@@ -134,8 +211,8 @@ async function withHead(chunks: Chunks): Promise<{ readonly head: Uint8Array; re
   return { head, all: all() };
 }
 
-async function* pairsOfEnv(chunks: Chunks): AsyncGenerator<readonly Pair[], void, void> {
-  const reader = new EnvReader();
+async function* pairsOfEnv(chunks: Chunks, isGuess: boolean): AsyncGenerator<readonly Pair[], void, void> {
+  const reader = new EnvReader(isGuess);
   for await (const lines of linesIn(chunks)) yield lines.flatMap((line) => reader.push(line) ?? []);
   reader.finish();
 }

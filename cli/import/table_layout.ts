@@ -17,12 +17,25 @@ const separators: readonly Separator[] = [",", ";", "\t", "|"];
 /** How many lines may stand above a header. */
 const titleLinesMax = 20;
 
-/** The layout of a table that begins with `head`; null where no line names a column `key`. */
-export function layoutOf(head: string, allowed: readonly Separator[] = separators): TableLayout | null {
+/** The columns that --key-column and --value-column name. */
+export interface ColumnNames {
+  readonly keyColumn?: string | undefined;
+  readonly valueColumn?: string | undefined;
+}
+
+const keyAliases = ["name", "setting", "variable", "property", "parameter", "path"];
+const valueAliases = ["val", "content", "data"];
+
+/** The layout of a table that begins with `head`; null if no line names a key column. */
+export function layoutOf(
+  head: string,
+  allowed: readonly Separator[] = separators,
+  names: ColumnNames = {},
+): TableLayout | null {
   let start = 0;
   for (const [at, line] of head.split(/\r\n|\n|\r/, titleLinesMax + 1).entries()) {
     for (const separator of allowed) {
-      const columns = line.split(separator).map(nameOf);
+      const columns = withRoles(cellsOf(line, separator).map(nameOf), names);
       if (columns.some((name) => name === "key" || name === "key_b64")) {
         return { separator, columns, headerLine: at + 1, start };
       }
@@ -32,6 +45,26 @@ export function layoutOf(head: string, allowed: readonly Separator[] = separator
     start++;
   }
   return null;
+}
+
+function cellsOf(line: string, separator: Separator): readonly string[] {
+  const masked = line.replace(/"[^"]*"/g, (quoted) => quoted.replaceAll(separator, "\0"));
+  return masked.split(separator).map((cell) => cell.replaceAll("\0", separator));
+}
+
+/** Renames the columns that hold keys and values to `key` and `value`. An alias counts only if it is the only one. */
+function withRoles(columns: readonly string[], { keyColumn, valueColumn }: ColumnNames): readonly string[] {
+  const find = (role: string, given: string | undefined, aliases: readonly string[]): string => {
+    if (given !== undefined) return nameOf(given);
+    const [only = role, other] = aliases.filter((alias) => columns.includes(alias));
+    return other !== undefined || columns.includes(role) || columns.includes(`${role}_b64`) ? role : only;
+  };
+  const value = find("value", valueColumn, valueAliases);
+  const key = find("key", keyColumn, columns.includes(value) ? keyAliases : []);
+  return columns.map((name) => {
+    if (name === key || name === value) return name === key ? "key" : "value";
+    return name === "key" || name === "value" ? `(${name})` : name;
+  });
 }
 
 /** `KEY `, `"Key"` and `if absent` are the names that they look like. */

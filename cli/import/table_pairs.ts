@@ -37,12 +37,14 @@ export async function* pairsOfTable(
   const above = headerLine - 1;
   let pairs: Pair[] = [];
   let lines = 0;
+  let header: readonly string[] | null = null;
   try {
     for await (const { record, info } of parser as AsyncIterable<Row>) {
       const line = above + lines + 1;
       lines = info.lines;
+      const names = (header ??= record.map(nameOf));
       if (line === headerLine || record.every((cell) => cell === "") || (separator === "|" && isRule(record))) continue;
-      if (record.every((cell, at) => nameOf(cell) === columns[at]))
+      if (record.every((cell, at) => nameOf(cell) === names[at]))
         throw badLine(line, "it repeats the header, as tables do that were joined", "take it out");
       const key = record[columns.indexOf("key")] ?? "";
       if (!isNamed && total.test(key))
@@ -69,11 +71,17 @@ function isRule(record: readonly string[]): boolean {
   return record.some((cell) => cell !== "") && record.every((cell) => /^(?:\+?:?-{2,}[-+]*:?)?$/.test(cell));
 }
 
+/** The columns that an import does not read. */
+export function ignoredColumns(columns: readonly string[]): readonly string[] {
+  return columns.filter((name) => name !== "" && !isKnownField(name));
+}
+
 function checkColumns(columns: readonly string[], line: number): void {
-  const unknown = columns.find((name) => name !== "" && !isKnownField(name));
-  const hint = `the columns may be ${knownFields}; take others out, or rename them`;
+  const hint = `proa reads the columns ${knownFields}; --key-column and --value-column select others`;
+  // Ignoring an operation, or a misspelt condition or expiry, would change what the import does.
+  const unknown = ignoredColumns(columns).find((name) => /^(?:if_|ifabs|ifrev|ttl|op$)/.test(name));
   if (unknown !== undefined) throw badLine(line, `there is no column ${JSON.stringify(unknown)}`, hint);
-  const repeated = columns.find((name, at) => name !== "" && columns.indexOf(name) !== at);
+  const repeated = columns.find((name, at) => isKnownField(name) && columns.indexOf(name) !== at);
   if (repeated !== undefined) throw badLine(line, `the column ${repeated} is there twice`, hint);
   if (!columns.some((name) => name === "value" || name === "value_b64"))
     throw badLine(line, "no column is called value", hint);
@@ -99,6 +107,7 @@ function pairOfRow(record: readonly string[], columns: readonly string[], line: 
         "put quotes around a field with separators in it",
       );
     }
+    if (!isKnownField(column)) continue;
     if (cell !== "" || isContent(column, record, columns)) fields[column] = typed(column, cell);
   }
   return pairOf(fields, line);

@@ -17,7 +17,7 @@ export interface HandlerStart {
 
 /** Begins with the command only when the guard knows of it: if we are gone before, it never does. */
 const gateScript = `
-read -r go <&3 || exit 125
+read -r proa_gate <&3 || exit 125
 exec 3<&-
 exec /bin/sh -c "$1"
 `;
@@ -27,8 +27,11 @@ const guardScript = `
 trap '' PIPE
 while read -r group; do running=$group; echo; done
 [ -z "$running" ] || kill -s KILL -- "-$running"
-rm -rf -- "$1"
+[ -z "$1" ] || rm -rf -- "$1"
 `;
+
+/** The longest environment variable: Linux allows 128 KiB including the name, Windows 32,767 characters. */
+export const variableBytesMax = process.platform === "win32" ? 30_000 : 128 * 1024 - 64;
 
 /** Windows has neither /bin/sh nor groups: there a command is run as it is. */
 const hasGroups = process.platform !== "win32";
@@ -43,7 +46,7 @@ export class HandlerProcesses {
     guard?.stdout?.on("data", () => this.heard()).once("close", () => this.heard());
   }
 
-  /** `folder` is removed when this process is gone. Throws LOCAL_RESOURCE. */
+  /** `folder`, unless it is "", is removed when this process is gone. Throws LOCAL_RESOURCE. */
   static async start(folder: string): Promise<HandlerProcesses> {
     if (!hasGroups) return new HandlerProcesses(null);
     const stdio = ["pipe", "pipe", "ignore"] as const;

@@ -5,6 +5,7 @@ import { constants } from "node:os";
 import { errorCode } from "../../src/lib/system_errors.ts";
 import { assert } from "../../src/lib/assert.ts";
 import { ProaError } from "../../src/lib/errors.ts";
+import { quoteLine } from "../../src/lib/shell_quote.ts";
 
 /** The id of the process, once it runs; with `detached`, that of its group too. Throws LOCAL_RESOURCE where /bin/sh cannot be started. */
 export async function startedPid(child: ChildProcess): Promise<number> {
@@ -29,4 +30,11 @@ export function exitStatusOf(child: ChildProcess): Promise<number> {
       resolve(signal === null ? (code ?? 1) : 128 + constants.signals[signal]);
     });
   });
+}
+
+/** `words` as a command line for the system's shell. */
+export function shellLine(words: readonly string[]): string {
+  return process.platform === "win32"
+    ? words.map((word) => `"${word.replaceAll('"', '""')}"`).join(" ")
+    : quoteLine(words);
 }

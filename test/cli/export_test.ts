@@ -80,7 +80,11 @@ test("the fields of kv batch hold in any form, and a dry run writes nothing", ()
   withNode(async (kv, client) => {
     await client.put("a", "old");
     const tried = await kv(["import", "--dry-run"], "key;value\na;1\nb;2\n");
-    expect(tried).toEqual({ status: 0, stdout: "would import 2 keys from csv\na\nb\n", stderr: "" });
+    expect(tried).toEqual({
+      status: 0,
+      stdout: "would import 2 keys from csv\n~ a\n    -old\n    +1\n+ b\n    +2\n",
+      stderr: "1 added, 1 changed, 0 deleted\n",
+    });
     expect(await client.revision()).toBe(2);
     const table = "a title\n\nkey;value;ttl;if_absent\na;new;;true\nsession;here;1h;\n";
     const imported = await kv(["import"], table);

@@ -82,7 +82,7 @@ test("an object keeps numbers and what is nested as they are written", async () 
     'list=[1.50,{"a":"b c"}]',
     "empty=",
   ]);
-  expect(await refusal('{"a":null}')).toContain('"a" is null, which is no value');
+  expect(await read('{"a":null,"b":"1"}')).toEqual(["json", "b=1"]);
   expect(await read('{"key":"a","value":"1"}', "json")).toEqual(["json", "key=a", "value=1"]);
   expect(await read('{"key":"a","value":12.50}')).toEqual(["proa", "a=12.50"]);
 });
@@ -116,7 +116,7 @@ test("cells are text, and quotes hold separators, quotes, blanks and line ends",
 test("what is not known is refused by its name", async () => {
   for (const [content, from, reason] of [
     ['{"key":"a","value":"1","colour":"red"}', null, 'line 1: there is no field "colour"'],
-    ["key;value;colour\na;1;red", null, 'line 1: there is no column "colour"'],
+    ["key;value;if_absnt\na;1;red", null, 'line 1: there is no column "if_absnt"'],
     ["key;key;value\na;b;1", null, "line 1: the column key is there twice"],
     ["key;value\na;1\nKey;Value\nb;2", null, "line 3: it repeats the header"],
     ['{"key":"a",\n"value":"1",}', null, "line 1: it is not JSON: "],

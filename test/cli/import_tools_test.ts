@@ -106,7 +106,7 @@ test("a text of another tool is refused with the command that writes one to impo
   for (const [content, remedy] of [
     ['"ClusterID" : 1\n"Key" : "a"\n', "-w json"],
     ['1) "a"\n2) "b"\n', "redis-cli --json"],
-    ["apiVersion: v1\ndata:\n", "kubectl get -o json"],
+    ["Error: connection refused\n", "--from"],
     ["a,1\nb,2\n", "(echo key,value; cat FILE)"],
   ] as const) {
     expect([content, await importedFrom(content)]).toEqual([content, expect.stringContaining(remedy) as string]);

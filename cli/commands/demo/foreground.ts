@@ -4,7 +4,7 @@ import type { Context } from "../../context.ts";
 import { exitOfSignal, StopSignals } from "../../process/stop_signals.ts";
 import { announce } from "./announce.ts";
 import { clientEnvironment, clusterIn, demoCommand, startError } from "./cluster.ts";
-import { Prompt } from "./prompt.ts";
+import { Prompt } from "../shell/prompt.ts";
 import { fileOfRunning, orStop, startDeadline, startNodes, type Started, type StartOptions } from "./start.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
 import type { LocalCluster } from "../../../src/local/cluster.ts";

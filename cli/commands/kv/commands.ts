@@ -4,18 +4,20 @@ import { pathText } from "../../parser/home_path.ts";
 import { keyEncoding } from "../../input/key_encoding.ts";
 import { keyOrPrefix, prefixOption } from "../../parser/key_prefix.ts";
 import { choice, integer, requestIdText, signedInteger, text, timeToLive } from "../../parser/values.ts";
+import { kvEditCommands } from "./edit_commands.ts";
 
 const consistency = optionOr(
   "level",
   choice("linearizable", "lease", "stale"),
   "linearizable",
-  "linearizable: as new as every write acknowledged before; lease: the same without asking a majority each time, while clock drift stays within its bound; stale: what the node asked has applied",
+  "linearizable: sees every acknowledged write; lease: the same without a quorum round trip, assuming bounded " +
+    "clock drift; stale: the local state of the contacted node",
 );
 
 const requestId = option(
   "id",
   requestIdText,
-  "the id of a request that was sent before, as exit 4 names it: it takes effect at most once",
+  "repeat the request with this id, from the message of exit 4; it is applied at most once",
 );
 
 const put = command({
@@ -23,11 +25,11 @@ const put = command({
   inSpace: true,
   summary: "Write a value",
   description:
-    "Returns once a majority of the nodes has it on disk and it is applied. The value - is read from stdin, and @FILE from a file. " +
-    "A write that is not answered is sent again until the timeout, under an id by which the nodes know it again, so that it takes effect at most once. " +
-    "If its outcome is still unknown then (exit 4), the message names the id: repeat it with --request-id. " +
-    "With --ttl a lease is granted in the same step, for this key alone: the key is deleted when its time is over, and the lease ends when the key is deleted or put again. " +
-    "A put without --ttl and --lease detaches the key from the lease that it was attached to.",
+    "Returns when the write is durable on a majority of nodes and applied. If a response is lost, the write is " +
+    "retried under a request id, so it is applied at most once. If the outcome is still unknown at the timeout " +
+    "(exit 4), repeat the command with the --request-id from the message. --ttl grants a lease for this key " +
+    "alone, which ends when the key is deleted or put again. A put without --ttl or --lease detaches the key " +
+    "from its lease.",
   args: {
     key: required(text, "1 byte to 8 KiB"),
     value: required(text, "0 bytes to 1 MiB; - for stdin, @FILE for a file"),
@@ -35,15 +37,15 @@ const put = command({
   options: {
     ifAbsent: flag("only if the key does not exist, else exit 6"),
     ifRev: option("revision", integer(1), "only if the key was last changed at this revision, else exit 6"),
-    ttl: option("duration", timeToLive, "delete the key after so long, such as 30s, 12h or 7d: from 1s to 3650d"),
-    lease: option("id", integer(1), "delete the key with this lease, which exists, else exit 5"),
+    ttl: option("duration", timeToLive, "delete the key after this time, such as 30s, 12h or 7d: from 1s to 3650d"),
+    lease: option("id", integer(1), "attach the key to this lease; exit 5 if it does not exist"),
     requestId,
     keyEncoding,
   },
   examples: [
     { command: "proa kv put greeting hello", does: "one value" },
     { command: "proa kv put config @app.toml", does: "the bytes of a file" },
-    { command: "date | proa kv put now -", does: "what stdin says, with its newline" },
+    { command: "date | proa kv put now -", does: "stdin, with its newline" },
     { command: "proa kv put lock mine --if-absent", does: "only the first one wins; the others exit with 6" },
     { command: "proa kv put session/ada here --ttl 30s", does: "gone after 30 seconds, unless it is put again" },
     { command: "proa kv put -- offset -5", does: "a value that looks like an option" },
@@ -56,14 +58,14 @@ const get = command({
   inSpace: true,
   summary: "Print a value",
   description:
-    "Prints exactly the bytes; on a terminal followed by a newline, and unprintable ones as \\xNN unless --raw is given. Exits with 5 when the key does not exist. " +
-    "With --prefix it prints keys and values as kv ls --values does.",
-  args: { key: optional(text, "the key; leave it out with --prefix") },
+    "Prints the exact bytes. At a terminal, adds a newline and shows unprintable bytes as \\xNN unless --raw is " +
+    "given. Exits with 5 if the key does not exist. With --prefix, prints keys and values like kv ls --values.",
+  args: { key: optional(text, "the key; omit it with --prefix") },
   options: {
-    prefix: prefixOption("all keys that begin with this, or with the key that stands before it"),
+    prefix: prefixOption("all keys with this prefix; without a value, the key argument is the prefix"),
     raw: flag("write any bytes to a terminal, too"),
     rev: option("revision", integer(1), "the value that the key had at this revision"),
-    default: option("text", text, "print this where the key does not exist, and exit with 0"),
+    default: option("text", text, "print this if the key does not exist, and exit with 0"),
     consistency,
     keyEncoding,
   },
@@ -73,7 +75,7 @@ const get = command({
     { command: "proa kv get config/ --prefix", does: "all keys below config/, with their values" },
     { command: "proa kv get greeting --rev 41", does: "what it was, unless that is compacted (exit 5)" },
     { command: "proa kv get image > image.png", does: "any bytes" },
-    { command: "proa kv get workers --default 4", does: "the value, or 4 where there is none" },
+    { command: "proa kv get workers --default 4", does: "the value, or 4 if the key is missing" },
     {
       command: "proa kv get greeting --consistency lease",
       does: "without a round to the other nodes, while clock drift stays within its bound",
@@ -92,9 +94,10 @@ const incr = command({
   inSpace: true,
   summary: "Add to a number, and print the sum",
   description:
-    "The value is a decimal integer of 64 bits; a key that does not exist counts as 0, and is made. Any number of clients may add at the same time: each addition counts once, " +
-    "also one that had to be sent again. The key keeps its lease. Exits with 6, and changes nothing, where the value is no integer or the sum has more than 64 bits. " +
-    "If its outcome is unknown (exit 4), repeat it with the --request-id that the message names.",
+    "The value is a decimal 64-bit integer, and a missing key counts as 0. Concurrent and retried increments " +
+    "each count once. The key keeps its lease. Exits with 6 and changes nothing if the value is not an integer " +
+    "or the sum overflows. If the outcome is unknown (exit 4), repeat the command with the --request-id from " +
+    "the message.",
   args: { key: required(text, "the key") },
   options: {
     by: optionOr("number", signedInteger, "1", "how much to add; may be negative"),
@@ -114,13 +117,17 @@ const del = command({
   inSpace: true,
   summary: "Delete a key, or a range of keys",
   description:
-    "A range is deleted in one revision: all of it or nothing. When there is nothing to delete, nothing changes, and the exit status is 5 unless --ignore-missing is given.",
-  args: { key: optional(text, "one key; leave it out for a range") },
+    "A range is deleted atomically, in one revision. At a terminal, proa asks before deleting every key, and " +
+    "prints the command that undoes the deletion of a range. Exits with 5 if there is nothing to delete, unless " +
+    "--ignore-missing is given.",
+  args: { key: optional(text, "one key; omit it for a range") },
   options: {
     ifRev: option("revision", integer(1), "only if the key was last changed at this revision, else exit 6"),
-    prefix: prefixOption("all keys that begin with this, or with the key that stands before it; '' is every key"),
-    start: option("key", text, "all keys from this one on"),
-    end: option("key", text, "with --start: up to this key, which stays"),
+    prefix: prefixOption("all keys with this prefix; without a value, the key argument is the prefix; '' is every key"),
+    start: option("key", text, "the first key of a range"),
+    end: option("key", text, "the end of the range, exclusive"),
+    dryRun: flag("list the keys that would be deleted"),
+    yes: flag("do not ask before deleting every key", "y"),
     ignoreMissing: flag("exit with 0 when there is nothing to delete"),
     requestId,
     keyEncoding,
@@ -140,14 +147,18 @@ const ls = command({
   inSpace: true,
   summary: "List keys in byte order",
   description:
-    "Prints a key a line, unprintable bytes as \\xNN. JSON has values and revisions too. " +
-    "A long listing is read in pages, all at the revision of the first, or each at its own with --consistency stale. With --output jsonl every key is printed as its page arrives.",
-  args: { prefix: optional(text, "only keys that begin with this") },
+    "Prints one key per line, with unprintable bytes as \\xNN. JSON output includes values and revisions. A long " +
+    "listing is read in pages, all at the revision of the first page. --output jsonl prints keys as their pages " +
+    "arrive.",
+  args: { prefix: optional(text, "only keys with this prefix") },
   options: {
-    prefix: prefixOption("the same"),
-    start: option("key", text, "from this key on"),
-    end: option("key", text, "up to this key, without it"),
-    limit: option("number", integer(1, 0xffff_ffff), "at most so many keys; a note says when there are more"),
+    prefix: prefixOption("the same as the argument"),
+    start: option("key", text, "the first key of a range"),
+    end: option("key", text, "the end of the range, exclusive"),
+    limit: option("number", integer(1, 0xffff_ffff), "at most this many keys; a note says when there are more"),
+    depth: option("levels", integer(1), "show this many levels below the prefix; deeper keys appear as one name/", {
+      short: "d",
+    }),
     values: flag("print the value after each key, with a tab between"),
     keysOnly: flag("leave values out of JSON"),
     count: flag("print only how many keys there are"),
@@ -157,11 +168,12 @@ const ls = command({
   },
   examples: [
     { command: "proa kv ls", does: "every key" },
+    { command: "proa kv ls app/ --depth 1", does: "one level, like a directory" },
     { command: "proa kv ls session/ --values", does: "keys below session/, with their values" },
     { command: "proa kv ls session/ --count", does: "how many keys are below session/" },
     { command: "proa kv ls --limit 100 --json", does: "the first hundred; next is the start of the rest" },
-    { command: 'proa kv ls --start "$next" --key-encoding percent', does: "goes on where next says" },
-    { command: "proa kv ls --output jsonl | jq -r .key", does: "one JSON object a line" },
+    { command: 'proa kv ls --start "$next" --key-encoding percent', does: "continue at next" },
+    { command: "proa kv ls --output jsonl | jq -r .key", does: "one JSON object per line" },
   ],
   run: async ({ args, options }, context) => {
     const { ls } = await import("./ls.ts");
@@ -173,15 +185,17 @@ const ls = command({
 const batch = command({
   path: ["kv", "batch"],
   inSpace: true,
-  summary: "Run many operations, one a line, on one connection",
+  summary: "Run many operations, one per line, on one connection",
   description:
-    "A line is a JSON object with op put, get or del, or the same between tabs: put KEY VALUE, get KEY, del KEY, where \\xNN, \\t, \\n and \\\\ stand for bytes, and quotes for themselves. In a line without tabs, blanks separate the words, quotes hold those with blanks, and # begins a comment. " +
-    "Lines take effect in their order, many of them in one message, and each prints one line: ok, a value, or an error. It is no transaction. " +
-    "The exit status is that of the most serious failure: an unknown outcome, then not applied, malformed, a condition that does not hold, a key that does not exist. " +
-    "--timeout is for each message, not for the whole input, which may be of any length.",
+    "Each line is a JSON object with op put, get or del, or one of: put KEY VALUE, get KEY, del KEY. If a line " +
+    "has tabs, they separate its fields and quotes are literal. Otherwise spaces separate the fields, and " +
+    "quotes group them. \\xNN, \\t, \\n and \\\\ are escapes, and # begins a comment line. Lines are applied in " +
+    "order, but not atomically. Each prints ok, a value or an error. The exit status is that of the most " +
+    "serious failure: unknown outcome, not applied, malformed, failed condition, missing key. --timeout applies " +
+    "to each request.",
   args: {},
   options: {
-    file: optionOr("path", pathText, "-", "where the lines are; - is stdin", "f"),
+    file: optionOr("path", pathText, "-", "the input file; - is stdin", "f"),
     stopOnError: flag("run line by line, and nothing after the first line that fails"),
   },
   timeLimit: "step",
@@ -205,11 +219,11 @@ const history = command({
   inSpace: true,
   summary: "Show the versions of a key",
   description:
-    "Prints a line for each put and delete that can still be read, the newest first: its revision, put or del, and the value. " +
-    "How far back it reaches is a setting of the cluster (proa cluster set). Exits with 5 when there is nothing.",
+    "Prints the revision, put or del, and the value of each retained version, newest first. Cluster settings " +
+    "control how much history is retained (proa cluster set). Exits with 5 if there is none.",
   args: { key: required(text, "the key") },
   options: {
-    limit: option("number", integer(1, 0xffff_ffff), "at most so many versions; a note says when there are more"),
+    limit: option("number", integer(1, 0xffff_ffff), "at most this many versions; a note says when there are more"),
     below: option("revision", integer(1), "only versions older than this revision"),
     consistency,
     keyEncoding,
@@ -225,17 +239,20 @@ const history = command({
 const txn = command({
   path: ["kv", "txn"],
   inSpace: true,
-  summary: "Compare, then do one of two things in one revision",
+  summary: "Run an if/then/else transaction",
   description:
-    "Reads a transaction: comparisons, and operations to do when all of them hold (then) or when one does not (else). " +
-    "All that it changes gets one revision; it has at most 128 comparisons, and operations in each branch, and puts no key twice. " +
-    "As lines, with blanks between words, quotes around a word or value with blanks at its ends or inside, and \\xNN, \\t, \\n, \\\\ for bytes; or with tabs between words, which are then taken as they are: if value KEY = TEXT; if version, create_revision, mod_revision or lease KEY = NUMBER; " +
-    "if exists KEY; if missing KEY; the same of all keys with a prefix: if every TARGET PREFIX = TEXT or NUMBER, if any PREFIX, if none PREFIX; then or else, followed by put KEY VALUE, put-lease ID KEY VALUE, get KEY, del KEY, del-prefix PREFIX or range PREFIX. Relations are = != < >. " +
-    "Or as JSON: an object with compare, then and else, as POST /v1/txn takes it (docs/reference/http.md). Prints then or else, and a line for each operation.",
+    "Runs the then operations if all comparisons hold, otherwise the else operations, atomically and in one " +
+    "revision. A transaction has at most 128 comparisons and 128 operations per branch, and cannot put a key " +
+    "twice. Comparisons: if value KEY = TEXT; if version, create_revision, mod_revision or lease KEY = NUMBER; " +
+    "if exists KEY; if missing KEY; if every TARGET PREFIX = OPERAND; if any PREFIX; if none PREFIX. The " +
+    "relations are = != < >. Operations: then or else, followed by put KEY VALUE, put-lease ID KEY VALUE, get " +
+    "KEY, del KEY, del-prefix PREFIX or range PREFIX. Fields are separated and escaped as in kv batch. The " +
+    "input may also be the JSON of POST /v1/txn (docs/reference/http.md). Prints then or else, and one line for " +
+    "each operation.",
   args: {},
   options: {
-    file: optionOr("path", pathText, "-", "where the transaction is; - is stdin", "f"),
-    must: flag("exit with 6 when the else branch was done"),
+    file: optionOr("path", pathText, "-", "the input file; - is stdin", "f"),
+    must: flag("exit with 6 if the else branch ran"),
     requestId,
   },
   examples: [
@@ -252,4 +269,4 @@ const txn = command({
   run: async ({ options }, context) => (await import("./txn.ts")).txn(options, context),
 });
 
-export const kvCommands = [put, get, del, ls, incr, history, txn, batch];
+export const kvCommands = [put, get, del, ls, incr, history, ...kvEditCommands, txn, batch];

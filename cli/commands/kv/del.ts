@@ -10,6 +10,10 @@ import type { Condition, KeyRange } from "../../../src/client/http/kv_requests.t
 import { ProaError } from "../../../src/lib/errors.ts";
 import { revisionCondition } from "./condition.ts";
 import { typedRange } from "./range.ts";
+import { pages } from "./ls.ts";
+import { confirmEveryKey, printUndo } from "./undo.ts";
+import { bytesOfJson, jsonBytes } from "../../../src/client/keys/key_text.ts";
+import { successor } from "../../../src/lib/key_order.ts";
 
 export interface DelRequest {
   readonly key: string | undefined;
@@ -17,6 +21,8 @@ export interface DelRequest {
   readonly prefix: string | undefined;
   readonly start: string | undefined;
   readonly end: string | undefined;
+  readonly dryRun: boolean;
+  readonly yes: boolean;
   readonly ignoreMissing: boolean;
   readonly requestId: string | undefined;
   readonly keyEncoding: KeyEncoding;
@@ -24,6 +30,9 @@ export interface DelRequest {
 
 export async function del(request: DelRequest, context: Context): Promise<void> {
   const target = deletionTarget(request);
+  if (request.dryRun) return preview(target, request, context);
+  const isEverything = target.kind === "range" && target.range.start.length === 0 && target.range.end === null;
+  if (isEverything && !request.yes) await confirmEveryKey("Delete every key", context);
   const client = clientOf(context);
   const { requestId } = request;
   const deletion = await (target.kind === "key"
@@ -37,6 +46,19 @@ export async function del(request: DelRequest, context: Context): Promise<void> 
   }
   const count = target.kind === "key" && deletion.deleted === 1 ? "" : ` deleted=${deletion.deleted}`;
   context.output.confirmation(deletion, `ok rev=${deletion.revision}${count}`);
+  const { revision, deleted } = deletion;
+  if (target.kind === "range" && deleted > 0) printUndo(request, { from: revision - 1, until: revision }, context);
+}
+
+async function preview(target: DeletionTarget, { ifRev }: DelRequest, context: Context): Promise<void> {
+  const range = target.kind === "range" ? target.range : { start: target.key, end: successor(target.key) };
+  const keys: Uint8Array[] = [];
+  for await (const { kvs } of pages({ range, keysOnly: true, consistency: "linearizable" }, context)) {
+    for (const kv of kvs)
+      if (ifRev === undefined || kv["mod_revision"] === ifRev) keys.push(bytesOfJson("key", kv) ?? new Uint8Array());
+  }
+  const result = { dry_run: true, deleted: keys.length, keys: keys.map((key) => jsonBytes("key", key)) };
+  context.output.result(result, () => `${[`would delete ${keys.length} keys`, ...keys.map(escapeBytes)].join("\n")}\n`);
 }
 
 type DeletionTarget =

@@ -1,8 +1,11 @@
-/**
- * What `proa kv export` does: keys and values as JSON, a line each, as they were at one revision. An export says which lease a
- * key is attached to; an import attaches keys to none, for leases belong to the cluster that counts their time.
- */
+/** Implements `proa kv export`: the keys of one revision, to stdout, a file or a directory. */
+import { statSync } from "node:fs";
 import type { Context } from "../../context.ts";
+import { documentTooLarge, exportDirectory, exportText, type Exported } from "../../export/formats.ts";
+import { documentBytesMax } from "../../import/documents.ts";
+import { formOfName } from "../../import/source.ts";
+import { WholeFile } from "../../output/whole_file.ts";
+import { usageError } from "../../parser/usage_error.ts";
 import { exportFormat } from "../../import/export_frame.ts";
 import { typedBound } from "../../input/key_encoding.ts";
 import type { KeyEncoding } from "../../input/key_encoding.ts";
@@ -14,7 +17,11 @@ import type { KeyValue } from "../../../src/client/keys/key_value.ts";
 /** How much is written at a time. Characters. */
 const chunkLength = 64 * 1024;
 
+type Format = "jsonl" | "json" | "yaml" | "env" | "dir";
+
 export interface ExportRequest {
+  readonly path: string | undefined;
+  readonly format: Format | undefined;
   readonly prefix: string | undefined;
   readonly rev: number | undefined;
   readonly keyEncoding: KeyEncoding;
@@ -22,18 +29,64 @@ export interface ExportRequest {
 
 export async function exportKeys(request: ExportRequest, context: Context): Promise<void> {
   const prefix = typedBound({ text: request.prefix ?? "", encoding: request.keyEncoding, verb: "export" });
+  const { path = "-" } = request;
+  const format = request.format ?? formatOfPath(path);
+  if (format === "dir" && path === "-") throw usageError("kv export", "--format dir needs the path of a directory");
+  const file = path === "-" || format === "dir" ? null : new WholeFile(path);
+  const write = (text: string): void => (file === null ? out(text) : file.append(Buffer.from(text)));
   using client = libraryClient(context);
   const revision = request.rev ?? (await client.revision());
+  const scan = { items: client.scan({ prefix }, { revision }), prefix, revision };
+  const keys = await (format === "jsonl" ? writeLines(scan, write) : writeWhole(scan, { format, path }, write));
+  file?.commit();
+  if (path !== "-")
+    context.output.confirmation({ exported: keys, format, revision }, `exported ${keys} keys rev=${revision}`);
+  if (format === "json") context.output.note("to get the same keys back, import this JSON with --flatten");
+}
+
+interface Scan {
+  readonly items: AsyncIterable<KeyValue>;
+  readonly prefix: Uint8Array;
+  readonly revision: number;
+}
+
+function formatOfPath(path: string): Format {
+  if (path === "-") return "jsonl";
+  if (/[/\\]$/.test(path) || statSync(path, { throwIfNoEntry: false })?.isDirectory() === true) return "dir";
+  const form = /\.(json|csv|tsv)$/i.exec(path)?.[1]?.toLowerCase() ?? formOfName(path) ?? "jsonl";
+  if (form === "json" || form === "yaml" || form === "env" || form === "jsonl") return form;
+  throw usageError("kv export", `it cannot write ${form}; the formats are jsonl, json, yaml, env and dir`);
+}
+
+async function writeWhole(
+  { items, prefix }: Scan,
+  { format, path }: { readonly format: Exclude<Format, "jsonl">; readonly path: string },
+  write: (text: string) => void,
+): Promise<number> {
+  const all: Exported[] = [];
+  let bytes = 0;
+  for await (const { key, value } of items) {
+    all.push({ key, name: key.subarray(prefix.length), value });
+    bytes += value.length;
+    if (format !== "dir" && bytes > documentBytesMax) throw documentTooLarge();
+  }
+  if (format === "dir") exportDirectory(all, path);
+  else write(await exportText(all, format));
+  return all.length;
+}
+
+async function writeLines({ items, prefix, revision }: Scan, write: (text: string) => void): Promise<number> {
   let text = jsonLine({ ...exportFormat, revision, ...jsonBytes("prefix", prefix) });
   let keys = 0;
-  for await (const item of client.scan({ prefix }, { revision })) {
+  for await (const item of items) {
     text += jsonLine(objectOf(item));
     keys++;
     if (text.length < chunkLength) continue;
-    out(text);
+    write(text);
     text = "";
   }
-  out(text + jsonLine({ end: true, keys }));
+  write(text + jsonLine({ end: true, keys }));
+  return keys;
 }
 
 function objectOf(item: KeyValue): Readonly<Record<string, unknown>> {

@@ -1,26 +1,40 @@
-/** What `proa kv import` does: puts the keys of a file, many at a time, and says how many there were. */
+/** Implements `proa kv import` for files and directories. */
+import { statSync } from "node:fs";
 import type { Context } from "../../context.ts";
-import { escapeBytes } from "../../output/escape.ts";
-import type { Pair } from "../../import/pair.ts";
+import { escapeBytes, escapeText } from "../../output/escape.ts";
+import { directorySource } from "../../import/directory.ts";
+import { typedBound } from "../../input/key_encoding.ts";
+import { out } from "../../output/output.ts";
+import { usageError } from "../../parser/usage_error.ts";
+import { planImport } from "./import_plan.ts";
+import { confirmEveryKey, printUndo } from "./undo.ts";
+import { badLine, type Pair } from "../../import/pair.ts";
 import { partsWithoutRepeats, RepeatedKeys } from "../../import/repeated_keys.ts";
 import { sourceOf } from "../../import/source.ts";
-import type { Form, Source } from "../../import/source.ts";
+import type { Form, Source, SourceOptions } from "../../import/source.ts";
 import { libraryClient } from "../../client/library.ts";
 import { readTextChunks } from "../../input/text_chunks.ts";
 import type { Client } from "../../../src/client/client.ts";
 import type { Operation } from "../../../src/client/operation.ts";
-import { jsonBytes } from "../../../src/client/keys/key_text.ts";
+import { jsonBytes, shownKey } from "../../../src/client/keys/key_text.ts";
 import { putOperation } from "../../../src/client/keys/operations.ts";
 import { UnknownOutcomeError } from "../../../src/client/outcomes.ts";
 import { runsOf } from "../../../src/client/rpc/runs.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
 import type { CommandResult } from "../../../src/wire/mod.ts";
+import { revert } from "../../../src/client/keys/revert.ts";
 
 export interface ImportRequest {
   readonly file: string;
   readonly from: Form | undefined;
   readonly ifAbsent: boolean;
   readonly dryRun: boolean;
+}
+
+export interface FileImportRequest extends ImportRequest, Omit<SourceOptions, "file"> {
+  readonly prefix: string | undefined;
+  readonly delete: boolean;
+  readonly yes: boolean;
 }
 
 interface Item {
@@ -36,42 +50,156 @@ interface Progress {
   revision: number | null;
 }
 
-export async function importKeys(request: ImportRequest, context: Context): Promise<void> {
-  await importSource(await sourceOf(readTextChunks(request.file), request.from ?? null), request, context);
+export async function importKeys(request: FileImportRequest, context: Context): Promise<void> {
+  const { prefix } = request;
+  if (request.delete && prefix === undefined)
+    throw usageError("kv import", "--delete needs --prefix; --prefix '' means every key");
+  const opened = await open(request);
+  const source =
+    prefix === undefined ? opened : underPrefix(opened, typedBound({ text: prefix, encoding: "text", verb: "import" }));
+  if (!request.delete || prefix === undefined) await importSource(source, request, context);
+  else {
+    const pairs = await readAll(source, request, context);
+    if (opened.hasNested === true && request.from === undefined)
+      throw usageError(
+        "kv import",
+        "the JSON has nested objects",
+        "--flatten makes a key of each nested value, --from json stores each object as one value",
+      );
+    if (request.dryRun) await show({ pairs, form: source.form, deletePrefix: prefix }, context);
+    else await synchronize({ ...request, prefix, pairs, form: source.form }, context);
+  }
+  for (const note of opened.notes ?? []) context.output.note(escapeText(note));
+  if (opened.hasNested === true && request.from === undefined)
+    context.output.note("each nested object is one JSON value; --flatten makes a key of each nested value");
 }
 
-/** The same for keys that come from elsewhere. */
+async function open(request: FileImportRequest): Promise<Source> {
+  const { file, from, flatten, keyColumn, valueColumn } = request;
+  const isDirectory = file !== "-" && statSync(file, { throwIfNoEntry: false })?.isDirectory() === true;
+  if (isDirectory && from !== undefined) throw usageError("kv import", "--from does not apply to a directory");
+  const source = isDirectory ? directorySource(file) : await sourceOf(readTextChunks(file), from ?? null, request);
+  if (flatten === true && !["json", "yaml", "toml"].includes(source.form))
+    throw usageError("kv import", `--flatten does not apply to ${source.form}`);
+  if ((keyColumn ?? valueColumn) !== undefined && source.form !== "csv" && source.form !== "tsv")
+    throw usageError("kv import", "--key-column and --value-column apply only to tables");
+  return source;
+}
+
+/** Prepends `prefix` to each key. In a proa export it replaces the prefix of that export. */
+function underPrefix(source: Source, prefix: Uint8Array): Source {
+  const moved = ({ command, ...pair }: Pair): Pair => {
+    const old = source.exportPrefix ?? new Uint8Array();
+    const skipped = Buffer.compare(command.key.subarray(0, old.length), old) === 0 ? old.length : 0;
+    if (command.key.length === 0 && pair.line > 0) throw badLine(pair.line, "the key is empty");
+    return { ...pair, command: { ...command, key: Buffer.concat([prefix, command.key.subarray(skipped)]) } };
+  };
+  return {
+    get form() {
+      return source.form;
+    },
+    titleLines: source.titleLines,
+    async *pairs() {
+      for await (const pairs of source.pairs()) yield pairs.map(moved);
+    },
+  };
+}
+
+/** Writes the keys of `source` as they are read, or shows what that would change. */
 export async function importSource(source: Source, request: ImportRequest, context: Context): Promise<void> {
-  const { titleLines } = source;
-  if (titleLines > 0) context.output.note(`the header is line ${String(titleLines + 1)}: nothing above it is imported`);
-  await (request.dryRun ? show(source, request, context) : run(source, request, context));
+  if (!request.dryRun) return report(await run(source, request, context), context);
+  const pairs = await readAll(source, request, context);
+  await show({ pairs, form: source.form, deletePrefix: null }, context);
 }
 
-/** How many keys a dry run shows. */
-const shownMax = 10;
+function noteTitle({ titleLines }: Source, { output }: Context): void {
+  if (titleLines > 0) output.note(`the header is line ${titleLines + 1}: nothing above it is imported`);
+}
 
-async function show(source: Source, request: ImportRequest, { output }: Context): Promise<void> {
-  const first: Uint8Array[] = [];
+/** Reads and validates the whole input. */
+async function readAll(source: Source, request: ImportRequest, context: Context): Promise<readonly Pair[]> {
+  noteTitle(source, context);
+  const all: Pair[] = [];
   const repeated = new RepeatedKeys();
-  let keys = 0;
   for await (const pairs of source.pairs()) {
     repeated.add(pairs);
     for (const pair of pairs) {
-      itemOf(pair, request); // which refuses what a node would refuse
-      keys++;
-      if (first.length < shownMax) first.push(pair.command.key);
+      itemOf(pair, request); // rejects what a node would reject
+      all.push({ ...pair, command: commandOf(pair, request) });
     }
   }
-  const { form } = source;
-  output.result({ dry_run: true, from: form, keys, first: first.map((key) => jsonBytes("key", key)) }, () => {
-    const more = keys > first.length ? ["…"] : [];
-    const lines = [`would import ${String(keys)} keys from ${form}`, ...first.map(escapeBytes), ...more];
-    return `${lines.join("\n")}\n`;
-  });
-  if (repeated.note !== null && !request.ifAbsent) output.note(repeated.note);
+  if (repeated.note !== null && !request.ifAbsent) context.output.note(repeated.note);
+  return all;
 }
 
-async function run(source: Source, request: ImportRequest, context: Context): Promise<void> {
+interface Input {
+  readonly pairs: readonly Pair[];
+  readonly form: Form;
+}
+
+/** How many keys a dry run lists in `first`. */
+const shownMax = 10;
+
+async function show(
+  { pairs, form, deletePrefix }: Input & { readonly deletePrefix: string | null },
+  context: Context,
+): Promise<void> {
+  const { output } = context;
+  const first = pairs.slice(0, shownMax).map(({ command }) => command.key);
+  const fields = { dry_run: true, from: form, keys: pairs.length, first: first.map((key) => jsonBytes("key", key)) };
+  const title = `would import ${pairs.length} keys from ${form}`;
+  using client = libraryClient(context);
+  const plan = await planImport(client, pairs, deletePrefix).catch((error: unknown) => {
+    if (error instanceof ProaError && deletePrefix === null) return error; // a file can be checked without a cluster
+    throw error;
+  });
+  if (plan instanceof ProaError) {
+    const lines = [title, ...first.map(escapeBytes), ...(pairs.length > shownMax ? ["…"] : [])];
+    output.result({ ...fields, compared: false }, () => `${lines.join("\n")}\n`);
+    output.note(`warning: not compared with the store: ${plan.message}`);
+    return;
+  }
+  if (output.mode === "table") out(`${title}\n`);
+  await (await import("./changes.ts")).printChanges(plan.changes, { output, fields: { ...fields, compared: true } });
+}
+
+/** Makes the prefix equal to the input. Writes only the differences, and deletes last. */
+async function synchronize(
+  request: FileImportRequest & Input & { readonly prefix: string },
+  context: Context,
+): Promise<void> {
+  const { pairs, form, prefix, yes } = request;
+  if (pairs.length === 0 && !yes)
+    throw usageError(
+      "kv import",
+      "the input is empty, so --delete would delete the whole prefix",
+      "add --yes if that is intended",
+    );
+  if (prefix === "" && !yes) await confirmEveryKey("Replace every key", context);
+  using client = libraryClient(context);
+  const plan = await planImport(client, pairs, prefix);
+  const progress = await run({ form, titleLines: 0, pairs: () => [plan.writes] }, request, context);
+  const kept: string[] = [];
+  try {
+    const additions = plan.extra.map((after) => ({ key: after.key, before: null, after }));
+    for await (const { key, outcome } of revert(client, additions))
+      if (outcome === "conflict") kept.push(escapeBytes(key));
+    progress.revision = await client.revision();
+  } catch (error) {
+    throw error instanceof ProaError ? withProgress(error, progress) : error;
+  }
+  report({ ...progress, skipped: pairs.length - progress.imported, deleted: plan.extra.length - kept.length }, context);
+  if (plan.changes.length > 0) printUndo({ prefix }, { from: plan.revision, until: progress.revision }, context);
+  if (kept.length === 0) return;
+  throw new ProaError(
+    "PRECONDITION_FAILED",
+    `Keys that changed during the import were not deleted: ${kept.join(", ")}`,
+    { applied: "yes" },
+  );
+}
+
+async function run(source: Source, request: ImportRequest, context: Context): Promise<Progress> {
+  noteTitle(source, context);
   const progress: Progress = { imported: 0, skipped: 0, dropped: { lease: 0, flags: 0 }, revision: null };
   const repeated = new RepeatedKeys();
   using client = libraryClient(context);
@@ -86,29 +214,39 @@ async function run(source: Source, request: ImportRequest, context: Context): Pr
   } catch (error) {
     throw error instanceof ProaError ? withProgress(error, progress) : error;
   }
-  const { imported, skipped, dropped, revision } = progress;
-  const text = `imported ${String(imported)} keys${skipped === 0 ? "" : `, skipped ${String(skipped)}`}`;
+  if (repeated.note !== null && !request.ifAbsent) context.output.note(repeated.note);
+  return progress;
+}
+
+function report(
+  { imported, skipped, deleted, dropped, revision }: Progress & { readonly deleted?: number },
+  context: Context,
+): void {
+  const text =
+    `imported ${imported} keys` +
+    (skipped === 0 ? "" : `, skipped ${skipped}`) +
+    (deleted === undefined ? "" : `, deleted ${deleted}`);
   const at = revision === null ? {} : { revision };
   context.output.confirmation(
-    { imported, skipped, ...(dropped.lease > 0 && { unleased: dropped.lease }), ...at },
+    { imported, skipped, deleted, ...(dropped.lease > 0 && { unleased: dropped.lease }), ...at },
     revision === null ? text : `${text} rev=${String(revision)}`,
   );
-  if (repeated.note !== null && !request.ifAbsent) context.output.note(repeated.note);
   if (dropped.lease > 0)
     context.output.note(`${String(dropped.lease)} keys were attached to a lease, and are attached to none here`);
   if (dropped.flags > 0) context.output.note(`${String(dropped.flags)} keys had flags, which proa does not keep`);
 }
 
-function itemOf({ line, command }: Pair, { ifAbsent }: ImportRequest): Item {
-  const ifRevision = command.ifRevision ?? (ifAbsent ? 0 : null);
+function commandOf({ command }: Pair, { ifAbsent }: ImportRequest): Pair["command"] {
+  return { ...command, ifRevision: command.ifRevision ?? (ifAbsent ? 0 : null) };
+}
+
+function itemOf(pair: Pair, request: ImportRequest): Item {
   try {
-    return { operation: putOperation({ ...command, ifRevision }) };
+    return { operation: putOperation(commandOf(pair, request)) };
   } catch (error) {
     if (!(error instanceof ProaError)) throw error;
-    throw new ProaError(
-      error.code,
-      `Cannot import line ${String(line)}: ${error.message.replace(/^Cannot [^:]*: /, "")}`,
-    );
+    const place = pair.line === 0 ? `the key "${shownKey(pair.command.key)}"` : `line ${pair.line}`;
+    throw new ProaError(error.code, `Cannot import ${place}: ${error.message.replace(/^Cannot [^:]*: /, "")}`);
   }
 }
 

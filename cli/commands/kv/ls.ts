@@ -5,18 +5,20 @@ import { escapeBytes } from "../../output/escape.ts";
 import type { KeyEncoding } from "../../input/key_encoding.ts";
 import { jsonLine, out } from "../../output/output.ts";
 import { usageError } from "../../parser/usage_error.ts";
-import { bytesOfJson, percentDecode } from "../../../src/client/keys/key_text.ts";
+import { bytesOfJson, jsonBytes, percentDecode, percentEncode } from "../../../src/client/keys/key_text.ts";
 import { listKeys } from "../../../src/client/http/kv_requests.ts";
-import type { ListPage } from "../../../src/client/http/kv_requests.ts";
+import type { KeyRange, ListPage } from "../../../src/client/http/kv_requests.ts";
 import type { Consistency } from "../../../src/client/operation.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
 import { typedRange } from "./range.ts";
+import { prefixEnd } from "../../../src/lib/key_order.ts";
 
 export interface LsRequest {
   readonly prefix: string | undefined;
   readonly start: string | undefined;
   readonly end: string | undefined;
   readonly limit: number | undefined;
+  readonly depth?: number | undefined;
   readonly values: boolean;
   readonly keysOnly: boolean;
   readonly count: boolean;
@@ -33,7 +35,7 @@ export async function ls(request: LsRequest, context: Context): Promise<void> {
   const collected: Record<string, unknown>[] = [];
   let first: ListPage | null = null;
   let next: string | null = null;
-  for await (const page of pages(request, { keysOnly, context })) {
+  for await (const page of pages(listingOf(request, keysOnly), context)) {
     first ??= page;
     next = page.next;
     if (mode === "json") collected.push(...page.kvs);
@@ -41,30 +43,78 @@ export async function ls(request: LsRequest, context: Context): Promise<void> {
   }
   if (mode === "json")
     out(jsonLine({ revision: first?.revision, kvs: collected, more: next !== null, next: next ?? undefined }));
+  else if (next !== null && request.depth !== undefined) context.output.note("more may follow: raise --limit");
   else if (next !== null) context.output.note(`more keys follow: go on with --start '${next}' --key-encoding percent`);
 }
 
 async function count(request: LsRequest, context: Context): Promise<void> {
   if (request.values) throw usageError("kv ls", "--values and --count exclude each other");
   let [revision, count] = [0, 0];
-  for await (const page of pages(request, { keysOnly: true, context })) {
+  for await (const page of pages(listingOf(request, true), context)) {
     ({ revision } = page);
     count += page.kvs.length;
   }
   context.output.result({ revision, count }, () => `${String(count)}\n`);
 }
 
-/** Page after page, until the range or the limit is exhausted; all of them at the revision of the first. */
-async function* pages(
-  request: LsRequest,
-  { keysOnly, context }: { readonly keysOnly: boolean; readonly context: Context },
-): AsyncGenerator<ListPage> {
-  let range = typedRange(request, "ls") ?? { start: new Uint8Array(), end: null };
+interface Listing extends Partial<Pick<LsRequest, "limit" | "rev">> {
+  readonly range: KeyRange;
+  readonly keysOnly: boolean;
+  readonly consistency: Consistency;
+  /** Keys with `depth` slashes after the prefix are shown as one directory. */
+  readonly levels?: { readonly prefixBytes: number; readonly depth: number };
+}
+
+/** A small page wastes little when it ends inside a large directory, which the next page skips. */
+const levelPageKeys = 256;
+
+function listingOf(request: LsRequest, keysOnly: boolean): Listing {
+  const { depth } = request;
+  const typed = typedRange(request, "ls");
+  const listing = { ...request, keysOnly, range: typed ?? { start: new Uint8Array(), end: null } };
+  if (depth === undefined) return listing;
+  if (typed !== null && request.prefix === undefined)
+    throw usageError("kv ls", "--depth cannot be combined with --start or --end");
+  return { ...listing, levels: { prefixBytes: listing.range.start.length, depth } };
+}
+
+/** Replaces the keys of each directory by one entry, and moves `next` past the last directory. */
+function collapsed(
+  page: ListPage,
+  { prefixBytes, depth }: NonNullable<Listing["levels"]>,
+  end: Uint8Array | null,
+): ListPage {
+  const kvs: ListPage["kvs"][number][] = [];
+  let directory: Uint8Array | null = null;
+  for (const kv of page.kvs) {
+    const key = bytesOfJson("key", kv) ?? new Uint8Array();
+    let slashes = 0;
+    const slash = key.findIndex((byte, at) => at >= prefixBytes && byte === 0x2f && ++slashes === depth);
+    const own = slash === -1 ? null : key.subarray(0, slash + 1);
+    if (own === null) kvs.push(kv);
+    else if (directory === null || Buffer.compare(own, directory) !== 0)
+      kvs.push({ ...jsonBytes("key", own), directory: true });
+    directory = own;
+  }
+  if (page.next === null || directory === null) return { ...page, kvs };
+  const next = prefixEnd(directory);
+  return {
+    ...page,
+    kvs,
+    next: next === null || (end !== null && Buffer.compare(next, end) >= 0) ? null : percentEncode(next),
+  };
+}
+
+/** Reads pages until the range or the limit is exhausted, all at the revision of the first page. */
+export async function* pages(request: Listing, context: Context): AsyncGenerator<ListPage> {
+  let { range } = request;
   let left = request.limit ?? null;
-  const { consistency } = request;
+  const { consistency, keysOnly, levels } = request;
   let revision = request.rev ?? null;
   for (;;) {
-    const page = await listKeys(clientOf(context), { range, limit: left, keysOnly, consistency, revision });
+    const limit = levels === undefined ? left : Math.min(left ?? Infinity, levelPageKeys);
+    const read = await listKeys(clientOf(context), { range, limit, keysOnly, consistency, revision });
+    const page = levels === undefined ? read : collapsed(read, levels, range.end);
     yield page;
     revision ??= page.revision;
     if (left !== null) left -= page.kvs.length;
@@ -77,5 +127,7 @@ async function* pages(
 
 function listLine(kv: Readonly<Record<string, unknown>>, withValue: boolean): string {
   const key = escapeBytes(bytesOfJson("key", kv) ?? new Uint8Array());
-  return withValue ? `${key}\t${escapeBytes(bytesOfJson("value", kv) ?? new Uint8Array())}\n` : `${key}\n`;
+  return withValue && kv["directory"] !== true
+    ? `${key}\t${escapeBytes(bytesOfJson("value", kv) ?? new Uint8Array())}\n`
+    : `${key}\n`;
 }

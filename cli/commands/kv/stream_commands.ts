@@ -1,7 +1,8 @@
-/** `proa kv`, the verbs that go on: changes as they happen, and many keys out and in. */
+/** The subcommands of `proa kv` that stream: watch, export and import. */
+import { existsSync } from "node:fs";
 import { command, flag, option, optional, optionOr } from "../../parser/command.ts";
 import { pathText } from "../../parser/home_path.ts";
-import { ProaError } from "../../../src/lib/errors.ts";
+import { usageError } from "../../parser/usage_error.ts";
 import { keyEncoding } from "../../input/key_encoding.ts";
 import { keyOrPrefix, prefixOption } from "../../parser/key_prefix.ts";
 import { choice, duration, integer, text } from "../../parser/values.ts";
@@ -11,28 +12,27 @@ const watch = command({
   inSpace: true,
   summary: "Print changes as they happen",
   description:
-    "Every change of a key, a prefix, a range or of everything, once and in order, from now on or from any revision that is kept; continues across lost connections and changes of leader. " +
-    "--initial first prints all keys as they were at one revision, and then every change after it: none is missing, and none comes twice. " +
-    "A line has the revision, put or delete, the key and the value, between tabs, unprintable bytes as \\xNN. " +
-    "With --cursor a later run goes on where this one ended: events that were being handled when it was killed come again; with --initial only a run without a cursor begins with the existing keys. " +
-    "Exits with 5 where the changes are compacted, or where the store is at an older revision: it was created anew, or restored from an older snapshot. " +
-    "--exec runs a shell command for each event, one after another. It reads the event as JSON on stdin, and finds PROA_EVENT, PROA_REVISION, PROA_KEY and PROA_VALUE in its environment. " +
-    "Any key and any value, also binary or of a mebibyte, is in the files that PROA_KEY_FILE and PROA_VALUE_FILE name while the command runs; a variable exists only where it holds all of it. " +
-    "When the command fails, it is tried again as often as --retries says, and no later event comes before; after the last try watch ends with 7. " +
-    "Signals go to the command, too, and watch ends when it has ended; when watch is killed, the command is killed too. With --timeout both end after that time, with 124.",
-  args: { key: optional(text, "one key; leave it out for a range, or for everything") },
+    "Prints every change once and in order, across reconnects and leader changes. A line has the revision, put " +
+    "or delete, the key and the value, separated by tabs, with unprintable bytes as \\xNN. With --cursor, a " +
+    "later run resumes where this one ended and may repeat the last events; --initial then applies only to the " +
+    "first run. Exits with 5 if the start revision is compacted or in the future, as after a restore. --exec " +
+    "runs a shell command for each event, one at a time. The command gets the event as JSON on stdin, and the " +
+    "variables PROA_EVENT, PROA_REVISION, PROA_KEY_FILE and PROA_VALUE_FILE. PROA_KEY and PROA_VALUE are set if " +
+    "they fit in a variable. If the command still fails after --retries, watch exits with 7. Signals are " +
+    "forwarded, and the command is killed if watch is killed. --timeout ends both, with exit status 124.",
+  args: { key: optional(text, "one key; omit it for a range, or for everything") },
   options: {
-    prefix: prefixOption("all keys that begin with this, or with the key that stands before it"),
-    start: option("key", text, "all keys from this one on"),
-    end: option("key", text, "with --start: up to this key, without it"),
+    prefix: prefixOption("all keys with this prefix; without a value, the key argument is the prefix"),
+    start: option("key", text, "the first key of a range"),
+    end: option("key", text, "the end of the range, exclusive"),
     from: option("revision", integer(1), "begin with the changes of this revision"),
-    initial: flag("begin with a put for each key that is there, then go on with every change after that"),
+    initial: flag("first print the existing keys as puts, then every later change"),
     only: option("kind", choice("put", "delete"), "only puts, or only deletes"),
-    prev: flag("also what each key was before"),
-    count: option("number", integer(1), "end after so many events"),
-    cursor: option("path", text, "keep in this file how far it is, and go on there"),
+    prev: flag("include the previous value"),
+    count: option("number", integer(1), "end after this many events"),
+    cursor: option("path", text, "save the position in this file, and resume from it"),
     exec: option("command", text, "run this for each event instead of printing it"),
-    retries: optionOr("number", integer(0), "0", "with --exec: how often a command that failed is tried again"),
+    retries: optionOr("number", integer(0), "0", "with --exec: how often to retry a failed command"),
     retryPause: optionOr("duration", duration, "1s", "with --retries: how long to wait before each try"),
     keyEncoding,
   },
@@ -61,84 +61,91 @@ const watch = command({
 const exportKeys = command({
   path: ["kv", "export"],
   inSpace: true,
-  summary: "Write keys and values as JSON, a line each",
+  summary: "Export keys as JSON lines, nested JSON, YAML, .env or files",
   description:
-    "All of it as it was at one revision, read in pages: what is written meanwhile does not show. The first line names the revision, the last one how many keys there are, " +
-    "so that an export that was cut off is recognised. Bytes that are no text are in base64. Leases and older versions are not in it.",
-  args: {},
+    "Reads all keys at one revision, without their history or leases. The default format, jsonl, holds any " +
+    "bytes and ends with a key count, so an import detects truncation. The other formats omit --prefix from the " +
+    "names, and fail with the name of a key that they cannot hold. Import nested JSON with --flatten.",
+  args: { path: optional(pathText, "the file or directory to write; default: stdout") },
   options: {
-    prefix: prefixOption("only keys that begin with this"),
+    format: option("format", choice("jsonl", "json", "yaml", "env", "dir"), "jsonl, json, yaml, env or dir", {
+      defaultText: "by the path's extension, else jsonl",
+    }),
+    prefix: prefixOption("only keys with this prefix"),
     rev: option("revision", integer(1), "the keys as they were at this revision"),
     keyEncoding,
   },
   examples: [
     { command: "proa kv export > backup.jsonl", does: "every key" },
+    { command: "proa kv export --prefix app/ --format yaml", does: "a nested document" },
+    { command: "proa kv export --prefix app/ config/", does: "one file for each key" },
     {
       command: "proa kv export --prefix config/ | proa kv import -e 10.0.0.1:5001",
       does: "from one cluster into another",
     },
   ],
-  run: async ({ options }, context) => {
+  run: async ({ args, options }, context) => {
     const { exportKeys } = await import("./export.ts");
     const { prefix } = keyOrPrefix({ key: undefined, prefix: options.prefix }, "export");
-    await exportKeys({ ...options, prefix }, context);
+    await exportKeys({ ...args, ...options, prefix }, context);
   },
 });
+
+const importFormats = ["proa", "etcd", "consul", "json", "yaml", "toml", "properties", "env", "csv", "tsv"] as const;
 
 const importKeys = command({
   path: ["kv", "import"],
   inSpace: true,
-  summary: "Write the keys of a file: of an export, another store, a table or JSON",
+  summary: "Import keys from a file, a directory or another store",
   description:
-    "Takes what kv export writes; the JSON of etcdctl get -w json and of consul kv export; tables with a header, CSV or TSV; JSON; and .env files (docs/guides/importing.md). " +
-    "The form is recognised, or named with --from. Lines and lists of JSON, and tables, have key and value, or key_b64 and value_b64, and the fields of kv batch: ttl, if_absent and if_rev. " +
-    "Of any other JSON object each name is a key: a text is stored as it is, and a number, a list or an object as its JSON. " +
-    "Blanks around a cell without quotes are not part of it. Works in bounded memory. Keys that are not in the input stay as they are; those that were attached to a lease are attached to none. " +
-    "It is no transaction: when it fails, a part is written, and it may be repeated from the beginning. --timeout is for each message.",
-  args: { url: optional(text, "with --from etcd: a client URL of an etcd that runs, such as http://10.0.0.1:2379") },
+    "Reads YAML, TOML, JSON, Java properties, .env, CSV, TSV, a directory of files, and the output of kv " +
+    "export, etcdctl, consul and kubectl (docs/guides/importing.md). Nested names are joined by slashes, lists " +
+    "are stored as JSON, and null values are skipped. Records and tables have key and value, or key_b64 and " +
+    "value_b64, and may have ttl, if_absent and if_rev. An import is not atomic; if it fails, it can be " +
+    "repeated. --timeout applies to each request.",
+  args: { path: optional(text, "a file or directory; with --from etcd, also the client URL of a running etcd") },
   options: {
-    file: optionOr("path", pathText, "-", "the file; - is stdin", "f"),
-    from: option(
-      "form",
-      choice("proa", "etcd", "consul", "json", "csv", "tsv", "env"),
-      "what the file is, where it is not recognised: proa, etcd, consul, json, csv, tsv or env",
-    ),
-    prefix: prefixOption("with the URL of an etcd: only keys that begin with this"),
-    follow: flag("with the URL of an etcd: go on with every change there, until Ctrl-C"),
-    delete: flag(
-      "with the URL of an etcd: also delete the keys here, those with --prefix alone where it is given, that are not there",
-    ),
-    ifAbsent: flag("leave keys alone that exist already, and count them"),
-    dryRun: flag("check the whole file, show its first keys and how many there are, and write nothing"),
+    file: optionOr("path", pathText, "-", "the same as the argument; - is stdin", "f"),
+    from: option("format", choice(...importFormats), importFormats.join(", "), { defaultText: "detected" }),
+    prefix: prefixOption("prepend this to every key; with the URL of an etcd, import only keys with this prefix"),
+    flatten: flag("make a key of each value in nested JSON, as for YAML and TOML"),
+    keyColumn: option("name", text, "the column of a table that holds the keys"),
+    valueColumn: option("name", text, "the column of a table that holds the values"),
+    follow: flag("with the URL of an etcd: keep copying changes until Ctrl-C"),
+    delete: flag("delete the keys under --prefix that are not in the input"),
+    yes: flag("with --delete: accept an empty input, and do not ask about an empty prefix", "y"),
+    ifAbsent: flag("skip keys that exist"),
+    dryRun: flag("check the input and show how it differs from the store, without writing"),
   },
   timeLimit: "step",
   examples: [
+    { command: "proa kv import app.yaml --prefix app/ --delete", does: "make app/ equal to the file" },
     { command: "proa kv import -f backup.jsonl", does: "every key of an export" },
     { command: `etcdctl get --prefix "" -w json | proa kv import`, does: "every key of etcd" },
     {
       command: "proa kv import --from etcd http://10.0.0.1:2379 --follow",
-      does: "an etcd that runs, and what changes there",
+      does: "a running etcd and its later changes",
     },
     { command: "proa kv import -f prices.csv --dry-run", does: "what a spreadsheet would write" },
     { command: `echo '{"key":"a","value":"1"}' | proa kv import --if-absent`, does: "one key, unless it is there" },
   ],
-  run: async ({ args: { url }, options }, context) => {
-    if (url !== undefined) {
-      if (options.from !== "etcd" || options.file !== "-") throw onlyFromEtcd(url);
-      return (await import("./import_etcd.ts")).importFromEtcd(
-        { ...options, url, prefix: options.prefix === true ? undefined : options.prefix },
-        context,
+  run: async ({ args: { path }, options: { prefix, ...options } }, context) => {
+    if (path !== undefined && options.file !== "-") throw usageError("kv import", "give either a path or --file");
+    const isUrl =
+      path !== undefined && path !== "-" && !existsSync(path) && (options.from === "etcd" || /^https?:/.test(path));
+    if (prefix === true && (!isUrl || options.delete)) throw usageError("kv import", "--prefix lacks a prefix");
+    const request = { ...options, prefix: prefix === true ? undefined : prefix };
+    if (isUrl ? options.from !== "etcd" : options.follow)
+      throw usageError(
+        "kv import",
+        "a URL and --follow need a running etcd",
+        `proa kv import --from etcd ${isUrl ? path : "URL"}`,
       );
-    }
-    if (options.follow || options.delete || options.prefix !== undefined) throw onlyFromEtcd("URL");
-    return (await import("./import.ts")).importKeys(options, context);
+    if (!isUrl) return (await import("./import.ts")).importKeys({ ...request, file: path ?? options.file }, context);
+    if (options.flatten || (options.keyColumn ?? options.valueColumn) !== undefined)
+      throw usageError("kv import", "--flatten, --key-column and --value-column apply only to files");
+    return (await import("./import_etcd.ts")).importFromEtcd({ ...request, url: path }, context);
   },
 });
-
-function onlyFromEtcd(url: string): ProaError {
-  return new ProaError("USAGE", "Cannot import: a URL, --follow, --delete and --prefix belong to an etcd that runs", {
-    hint: `proa kv import --from etcd ${url}; a file is named with -f`,
-  });
-}
 
 export const kvStreamCommands = [watch, exportKeys, importKeys];

@@ -7,10 +7,11 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { Context } from "../../context.ts";
 import { errorCode } from "../../../src/lib/system_errors.ts";
-import { HandlerProcesses } from "../../process/handler_processes.ts";
+import { HandlerProcesses, variableBytesMax } from "../../process/handler_processes.ts";
 import { shownKey, utf8Text } from "../../../src/client/keys/key_text.ts";
 import type { WatchEvent } from "../../../src/client/watch/watch.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
+import { inheritedEnvironment } from "../../process/proxy_variables.ts";
 
 export interface ExecRequest {
   readonly command: string;
@@ -32,9 +33,6 @@ type StopSignal = keyof typeof stopSignals;
 
 /** What a command may find in its environment, and never from outside. */
 const ownVariables = ["EVENT", "REVISION", "KEY", "VALUE", "KEY_FILE", "VALUE_FILE"].map((name) => `PROA_${name}`);
-
-/** Systems start no program with a longer variable: Linux takes 128 KiB with its name, Windows 32,767 characters. Bytes. */
-const variableBytesMax = process.platform === "win32" ? 30_000 : 128 * 1024 - 64;
 
 /** How long a command has to end by itself once --timeout is over, in milliseconds. */
 const graceMs = 2000;
@@ -151,7 +149,7 @@ export class EventHandler {
     { event, revision }: HandledEvent,
     files: { readonly key: string; readonly value?: string },
   ): NodeJS.ProcessEnv {
-    const env = { ...process.env };
+    const env = inheritedEnvironment();
     for (const name of ownVariables) Reflect.deleteProperty(env, name);
     env["PROA_EVENT"] = event.kind;
     env["PROA_REVISION"] = String(revision);

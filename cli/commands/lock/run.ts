@@ -9,6 +9,7 @@ import type { Lock } from "../../../src/client/leases/lock.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
 import { quoteWord } from "../../../src/lib/shell_quote.ts";
 import { requirePosix } from "../../../src/local/processes.ts";
+import { inheritedEnvironment } from "../../process/proxy_variables.ts";
 
 export interface LockRequest {
   readonly name: string;
@@ -45,7 +46,12 @@ export async function runLocked(request: LockRequest, context: Context): Promise
       throw error;
     });
   context.output.trace(`holds ${name}, token ${String(lock.token)}, key ${lock.key}`);
-  const env = { ...process.env, PROA_LOCK_NAME: name, PROA_LOCK_KEY: lock.key, PROA_LOCK_TOKEN: String(lock.token) };
+  const env = {
+    ...inheritedEnvironment(),
+    PROA_LOCK_NAME: name,
+    PROA_LOCK_KEY: lock.key,
+    PROA_LOCK_TOKEN: String(lock.token),
+  };
   try {
     child = await GuardedChild.start({ program, programArguments, env, until: lock.heldUntil });
   } catch (error) {

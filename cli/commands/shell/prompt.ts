@@ -1,6 +1,5 @@
-/** The prompt of a demo on a terminal: each line is a command line of proa, run as a process of its own. */
+/** The prompt of `proa shell` and `proa demo`. Each line is a proa command, which runs as a separate process. */
 import { spawn } from "node:child_process";
-import { once } from "node:events";
 import { existsSync, readFileSync } from "node:fs";
 import { createInterface, type Interface } from "node:readline";
 import type { CommandOutline } from "../../context.ts";
@@ -9,7 +8,8 @@ import { err, out } from "../../output/output.ts";
 import { splitWords } from "../../input/shell_words.ts";
 import { terminalColumns } from "../../parser/terminal.ts";
 import { complete } from "./completion.ts";
-import { promptHelp } from "./prompt_help.ts";
+import { promptHelp } from "../demo/prompt_help.ts";
+import { exitStatusOf } from "../../process/process_group.ts";
 import { assert } from "../../../src/lib/assert.ts";
 import { replaceFile } from "../../../src/local/state_file.ts";
 
@@ -20,10 +20,12 @@ export interface PromptOptions {
   readonly self: readonly string[];
   /** The environment of commands, which names the cluster. */
   readonly env: NodeJS.ProcessEnv;
-  /** The cluster's directory. */
-  readonly directory: string;
-  /** Where what is typed is kept for the next time; its directory exists. */
-  readonly historyFile: string;
+  /** The directory of the demo that the prompt controls; null for any other cluster. */
+  readonly directory: string | null;
+  /** Where the history is saved; null: it is not saved. Its directory must exist. */
+  readonly historyFile: string | null;
+  /** Throws for a command that must not run at this prompt. */
+  readonly check?: (words: readonly string[]) => void;
   readonly nodes: readonly number[];
 }
 
@@ -66,14 +68,17 @@ export class Prompt {
 
   /** Resolves when the user leaves. */
   async run(): Promise<PromptExit> {
+    const { directory } = this.options;
     for (;;) {
       const line = await this.readLine();
       if (line.kind !== "typed") return line.kind;
       const words = this.wordsOf(line.text);
       const [first] = words;
       if (first === "quit" || first === "exit") return "end";
-      if (first === "help" && words.length === 1) out(promptHelp(terminalColumns(this.options.env)));
-      else if (first !== undefined) await this.runCommand(words);
+      if (first === "help" && words.length === 1 && directory !== null)
+        out(promptHelp(terminalColumns(this.options.env)));
+      else if (first !== undefined)
+        await runWords(directory === null ? words : withCluster(words, directory), this.options, "inherit");
     }
   }
 
@@ -106,9 +111,11 @@ export class Prompt {
       history,
       historySize: historyMax,
       completer: (line: string, tell: (error: null, found: [string[], string]) => void) => {
-        void complete(line, { ...this.options, shorthands }).then((found) => {
-          tell(null, found);
-        });
+        void complete(line, { ...this.options, shorthands: this.options.directory === null ? [] : shorthands }).then(
+          (found) => {
+            tell(null, found);
+          },
+        );
       },
     });
     this.lines = lines;
@@ -140,7 +147,8 @@ export class Prompt {
       });
       lines.on("history", (lines: string[]) => {
         this.history = [...lines];
-        replaceFile(this.options.historyFile, `${lines.toReversed().join("\n")}\n`);
+        const saved = lines.filter((line) => !/^\s|--user[ =]+\S+:|--token/.test(line)); // no credentials on disk
+        if (this.options.historyFile !== null) replaceFile(this.options.historyFile, `${saved.reverse().join("\n")}\n`);
       });
       lines.prompt();
       lines.write(this.begun);
@@ -149,25 +157,35 @@ export class Prompt {
 
   private wordsOf(line: string): readonly string[] {
     try {
-      const words = splitWords(line);
-      return words[0] === "proa" ? words.slice(1) : words;
+      return wordsOf(line, this.options);
     } catch (error) {
       err(errorReport(error, false).text);
       return [];
     }
   }
-
-  private async runCommand(words: readonly string[]): Promise<void> {
-    const { self, env, directory } = this.options;
-    const [program, ...programArguments] = [...self, ...withCluster(words, directory)];
-    assert(program !== undefined, "runtime names no program");
-    const child = spawn(program, programArguments, { stdio: "inherit", env });
-    await once(child, "exit");
-  }
 }
 
-function readHistory(path: string): string[] {
-  if (!existsSync(path)) return [];
+/** The arguments of the command on `line`; none for a comment. Throws USAGE. */
+export function wordsOf(line: string, { check }: Pick<PromptOptions, "check">): readonly string[] {
+  const all = line.trimStart().startsWith("#") ? [] : splitWords(line);
+  const words = all[0] === "proa" ? all.slice(1) : all;
+  check?.(words);
+  return words;
+}
+
+/** Runs one command and resolves to its exit status. */
+export function runWords(
+  words: readonly string[],
+  { self, env }: Pick<PromptOptions, "self" | "env">,
+  stdin: "inherit" | "ignore",
+): Promise<number> {
+  const [program, ...programArguments] = [...self, ...words];
+  assert(program !== undefined, "runtime names no program");
+  return exitStatusOf(spawn(program, programArguments, { stdio: [stdin, "inherit", "inherit"], env }));
+}
+
+function readHistory(path: string | null): string[] {
+  if (path === null || !existsSync(path)) return [];
   const lines = readFileSync(path, "utf8").split("\n");
   return lines
     .filter((line) => line !== "")

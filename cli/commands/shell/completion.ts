@@ -1,4 +1,4 @@
-/** What Tab completes at the prompt of a demo: commands, flags, node ids and keys. */
+/** Tab completion at the prompt: commands, flags, node ids and keys. */
 import { execFile } from "node:child_process";
 import type { CommandOutline } from "../../context.ts";
 import { kebabCase } from "../../parser/command.ts";

@@ -1,0 +1,69 @@
+/** Prints differences between values, for `kv diff` and the dry runs of `kv revert` and `kv import`. */
+import { structuredPatch } from "diff";
+import { escapeBytes, escapeText } from "../../output/escape.ts";
+import { jsonLine, out } from "../../output/output.ts";
+import type { Output } from "../../output/output.ts";
+import { jsonBytes, utf8Text } from "../../../src/client/keys/key_text.ts";
+
+/** `before` is null for an added key, `after` for a deleted key. */
+export interface Change {
+  readonly key: Uint8Array;
+  readonly before: { readonly value: Uint8Array } | null;
+  readonly after: { readonly value: Uint8Array } | null;
+}
+
+const signs = { added: "+", changed: "~", deleted: "-" } as const;
+/** Values with more differing lines are shown in full: finding the shortest diff takes quadratic time. */
+const editsMax = 1000;
+
+/** Prints the changes and their counts, and returns how many there are. `fields` are added to the JSON result. */
+export async function printChanges(
+  changes: AsyncIterable<Change> | Iterable<Change>,
+  {
+    output,
+    fields,
+    keysOnly = false,
+  }: { readonly output: Output; readonly fields: object; readonly keysOnly?: boolean },
+): Promise<number> {
+  const counts = { added: 0, changed: 0, deleted: 0 };
+  const listed: object[] = [];
+  for await (const change of changes) {
+    const { key, before, after } = change;
+    const type = before === null ? "added" : after === null ? "deleted" : "changed";
+    counts[type]++;
+    if (output.mode === "table") {
+      const lines = (keysOnly ? [] : valueLines(change)).map(
+        (line) => `    ${output.paint(line.startsWith("+") ? "green" : line.startsWith("-") ? "red" : "dim", line)}\n`,
+      );
+      out(`${output.paint("bold", `${signs[type]} ${escapeBytes(key)}`)}\n${lines.join("")}`);
+    } else {
+      const values = keysOnly
+        ? {}
+        : { ...(before && jsonBytes("before", before.value)), ...(after && jsonBytes("after", after.value)) };
+      listed.push({ type, ...jsonBytes("key", key), ...values });
+    }
+  }
+  if (output.mode !== "table") out(jsonLine({ ...fields, ...counts, changes: listed }));
+  output.note(`${counts.added} added, ${counts.changed} changed, ${counts.deleted} deleted`);
+  return counts.added + counts.changed + counts.deleted;
+}
+
+function valueLines({ before, after }: Change): readonly string[] {
+  const [older, newer] = [before && utf8Text(before.value), after && utf8Text(after.value)];
+  if (older !== null && newer !== null && (older + newer).includes("\n")) {
+    const patch = structuredPatch("", "", older, newer, "", "", { context: 2, maxEditLength: editsMax });
+    const shown = (line: string): string => line.charAt(0) + escapeText(line.slice(1));
+    if (patch !== undefined)
+      return patch.hunks.flatMap(({ oldStart, lines }) => [`@ line ${oldStart}`, ...lines.map(shown)]);
+  }
+  return [...allLines("-", before), ...allLines("+", after)];
+}
+
+function allLines(sign: string, version: Change["before"]): readonly string[] {
+  if (version === null) return [];
+  const text = utf8Text(version.value) ?? `(binary, ${version.value.length} bytes)`;
+  return text
+    .replace(/\n$/, "")
+    .split("\n")
+    .map((line) => sign + escapeText(line));
+}

@@ -1,0 +1,75 @@
+/** Implements `proa kv edit`. The edited text is deleted only after it has been saved in the store. */
+import { spawn } from "node:child_process";
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { connectionFlags } from "../../client/connection_options.ts";
+import { libraryClient } from "../../client/library.ts";
+import type { Context } from "../../context.ts";
+import { typedKey, type KeyEncoding } from "../../input/key_encoding.ts";
+import { escapeBytes } from "../../output/escape.ts";
+import { exitStatusOf, shellLine, startedPid } from "../../process/process_group.ts";
+import { replace } from "../../../src/client/keys/update.ts";
+import { ProaError } from "../../../src/lib/errors.ts";
+import { quoteLine } from "../../../src/lib/shell_quote.ts";
+
+export async function edit(
+  request: { readonly key: string; readonly keyEncoding: KeyEncoding },
+  context: Context,
+): Promise<void> {
+  const key = typedKey({ text: request.key, encoding: request.keyEncoding, verb: "edit" });
+  using client = libraryClient(context);
+  const found = await client.get(key);
+  const original = found?.value ?? new Uint8Array();
+  const directory = mkdtempSync(join(tmpdir(), "proa-edit-"));
+  const path = join(directory, `value${/\.\w{1,16}$/.exec(request.key)?.[0] ?? ""}`); // the extension selects highlighting
+  writeFileSync(path, original, { mode: 0o600 });
+  const failure = await runEditor(path, context);
+  const value = withoutAddedNewline(readFileSync(path), original);
+  if (Buffer.compare(value, original) === 0) {
+    rmSync(directory, { recursive: true });
+    if (failure !== null) throw failure;
+    context.output.confirmation({ changed: false }, "not changed");
+    return;
+  }
+  try {
+    if (failure !== null) throw failure;
+    const revision = await replace(client, { key, found, value });
+    if (revision === null)
+      throw new ProaError(
+        "PRECONDITION_FAILED",
+        `Cannot save ${escapeBytes(key)}: another client changed it while it was being edited`,
+      );
+    context.output.confirmation({ changed: true, revision }, `ok rev=${revision}`);
+  } catch (error) {
+    if (!(error instanceof ProaError)) throw error;
+    writeFileSync(path, value);
+    const encoding = request.keyEncoding === "text" ? [] : ["--key-encoding", request.keyEncoding];
+    const put = quoteLine([...connectionFlags(context), ...encoding, "--", request.key, `@${path}`]);
+    const hint = `your text is kept in ${path} and can overwrite the key: proa kv put ${put}`;
+    throw new ProaError(error.code, error.message, { hint, applied: error.applied, tried: error.tried, cause: error });
+  }
+  rmSync(directory, { recursive: true });
+}
+
+/** The error if the editor failed. The editor is a shell command, as for git, so it may have arguments. */
+async function runEditor(path: string, { env }: Context): Promise<ProaError | null> {
+  const editor =
+    env["PROA_EDITOR"] || env["VISUAL"] || env["EDITOR"] || (process.platform === "win32" ? "notepad" : "vi");
+  const ignore = (): void => undefined;
+  process.on("SIGINT", ignore); // Ctrl-C is meant for the editor
+  const child = spawn(`${editor} ${shellLine([path])}`, { shell: true, stdio: "inherit" });
+  const [status] = await Promise.all([exitStatusOf(child), startedPid(child)]);
+  process.off("SIGINT", ignore);
+  if (status === 0) return null;
+  return new ProaError("CHECK_FAILED", `The editor ${editor} exited with status ${status}: nothing was saved`, {
+    hint: "EDITOR selects the editor",
+  });
+}
+
+/** Editors end a file with a newline. A value that had none, such as a port number, must not gain one. */
+function withoutAddedNewline(edited: Uint8Array, original: Uint8Array): Uint8Array {
+  const isNewFile = original.length === 0 && edited.indexOf(0x0a) < edited.length - 1;
+  if (original.at(-1) === 0x0a || edited.at(-1) !== 0x0a || isNewFile) return edited;
+  return edited.subarray(0, edited.at(-2) === 0x0d && original.at(-1) !== 0x0d ? -2 : -1);
+}

@@ -1,0 +1,111 @@
+/** Implements `proa kv diff` and `proa kv revert`. */
+import { libraryClient } from "../../client/library.ts";
+import type { Context } from "../../context.ts";
+import { typedKey } from "../../input/key_encoding.ts";
+import { escapeBytes } from "../../output/escape.ts";
+import { err } from "../../output/output.ts";
+import { usageError } from "../../parser/usage_error.ts";
+import { printChanges } from "./changes.ts";
+import { typedRange, type RangeOptions } from "./range.ts";
+import { confirmEveryKey, printUndo } from "./undo.ts";
+import type { Client } from "../../../src/client/client.ts";
+import { jsonBytes } from "../../../src/client/keys/key_text.ts";
+import { differences, revert } from "../../../src/client/keys/revert.ts";
+import { ProaError } from "../../../src/lib/errors.ts";
+import { successor } from "../../../src/lib/key_order.ts";
+
+interface SpanRequest extends RangeOptions {
+  readonly key: string | undefined;
+  readonly rev: number | undefined;
+  readonly until: number | undefined;
+}
+
+const reasons = {
+  conflict: "it has been changed since",
+  lease_expired: "its lease has ended",
+  lock: "it belongs to a lock",
+} as const;
+
+export async function diff(
+  request: SpanRequest & { readonly keysOnly: boolean; readonly exitCode: boolean },
+  context: Context,
+): Promise<void> {
+  using client = libraryClient(context);
+  const { selection, ...span } = await spanOf(client, request, "diff");
+  const count = await printChanges(differences(client, selection, span), {
+    output: context.output,
+    fields: span,
+    keysOnly: request.keysOnly,
+  });
+  if (request.exitCode && count > 0)
+    throw new ProaError("CHECK_FAILED", `${count} keys differ from revision ${span.from}`);
+}
+
+export async function revertKeys(
+  request: SpanRequest & { readonly dryRun: boolean; readonly yes: boolean },
+  context: Context,
+): Promise<void> {
+  const { output } = context;
+  using client = libraryClient(context);
+  const { selection, ...span } = await spanOf(client, request, "revert");
+  if (request.dryRun) {
+    const backwards = differences(client, selection, { from: span.until, until: span.from });
+    await printChanges(backwards, { output, fields: { dry_run: true, ...span } });
+    return;
+  }
+  const isEverything = selection.start.length === 0 && !("end" in selection) && request.until === undefined;
+  if (isEverything && !request.yes) await confirmEveryKey("Revert every key", context);
+  const before = await client.revision();
+  const counts = { restored: 0, deleted: 0, unchanged: 0 };
+  const skipped: object[] = [];
+  try {
+    for await (const { key, outcome } of revert(client, differences(client, selection, span))) {
+      if (outcome === "restored" || outcome === "deleted" || outcome === "unchanged") counts[outcome]++;
+      else {
+        skipped.push({ ...jsonBytes("key", key), reason: outcome });
+        if (output.mode === "table") err(`not reverted: ${escapeBytes(key)}: ${reasons[outcome]}\n`);
+      }
+    }
+  } catch (error) {
+    if (!(error instanceof ProaError)) throw error;
+    const hint = `some keys may be reverted already; to continue, repeat with --rev ${span.from} --until ${span.until}`;
+    throw new ProaError(error.code, error.message, { hint, applied: "unknown", tried: error.tried, cause: error });
+  }
+  const revision = await client.revision();
+  const isChanged = counts.restored + counts.deleted > 0;
+  output.confirmation(
+    { ...span, ...counts, skipped, revision },
+    `restored ${counts.restored} keys, deleted ${counts.deleted} rev=${revision}`,
+  );
+  if (isChanged) printUndo(request, { from: before, until: revision }, context);
+  if (skipped.length === 0) return;
+  throw new ProaError("PRECONDITION_FAILED", `${skipped.length} keys were not reverted`, {
+    hint: `to read an old value: proa kv get KEY --rev ${span.from}`,
+    applied: isChanged ? "yes" : "no",
+  });
+}
+
+/** The keys and the two revisions. Without --rev, a single key is compared with its previous version. */
+async function spanOf(client: Client, request: SpanRequest, verb: string) {
+  const key = request.key === undefined ? null : typedKey({ text: request.key, encoding: request.keyEncoding, verb });
+  const typed = typedRange(request, verb);
+  const range = key === null ? typed : { start: key, end: successor(key) };
+  if (range === null || (key !== null && typed !== null))
+    throw usageError(`kv ${verb}`, "give one of a key, --prefix, or --start and --end");
+  if (range.end?.length === 0) throw usageError(`kv ${verb}`, "--end is empty");
+  if ((request.rev ?? 0) > (request.until ?? Infinity)) throw usageError(`kv ${verb}`, "--until is older than --rev");
+  if (key === null && request.rev === undefined)
+    throw usageError(`kv ${verb}`, "a range needs --rev", "proa kv history KEY lists the revisions of a key");
+  const until = request.until ?? (await client.revision());
+  const from = request.rev ?? (await latestChange(client, range.start, until)) - 1;
+  const selection = { start: range.start, ...(range.end !== null && { end: range.end }) };
+  // Reports a compacted or future revision before anything is printed or written.
+  await Promise.all([from, until].map((revision) => client.range(selection, { revision, limit: 1, keysOnly: true })));
+  return { selection, from, until };
+}
+
+async function latestChange(client: Client, key: Uint8Array, until: number): Promise<number> {
+  const [latest] = (await client.history(key, { below: until + 1, limit: 1 })).versions;
+  if (latest === undefined) throw new ProaError("NOT_FOUND", `The key ${escapeBytes(key)} has no history`);
+  return latest.revision;
+}

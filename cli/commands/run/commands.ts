@@ -1,0 +1,33 @@
+/** `proa run`: a program with keys as environment variables. */
+import { command, flag, option, optionOr, rest } from "../../parser/command.ts";
+import { prefixOption } from "../../parser/key_prefix.ts";
+import { duration, text } from "../../parser/values.ts";
+
+const prefix = prefixOption("the keys to pass; may be repeated, and later prefixes override earlier ones");
+
+const run = command({
+  path: ["run"],
+  inSpace: true,
+  summary: "Run a program with keys as environment variables",
+  description:
+    "A variable is named after its key without the prefix, in upper case, with _ for other characters than letters and digits: app/db/host gives DB_HOST. " +
+    "Keys override inherited variables. Signals are forwarded, and proa exits with the program's status. " +
+    "With --restart, the program keeps running while the cluster is unreachable or a new key is invalid. --timeout applies to each request.",
+  args: { cmd: rest(text, "the program and its arguments, after --") },
+  options: {
+    prefix: { ...prefix, read: (texts: readonly string[]) => texts.map((each) => prefix.read([each])) },
+    restart: flag("restart the program when a variable changes"),
+    debounce: optionOr("duration", duration, "250ms", "with --restart: how long to collect further changes"),
+    killAfter: optionOr("duration", duration, "10s", "with --restart: the time between SIGTERM and SIGKILL"),
+    envPrefix: option("text", text, "prepend this to every variable name"),
+    keepCase: flag("do not convert names to upper case"),
+  },
+  timeLimit: "step",
+  examples: [
+    { command: "proa run --prefix app/ -- ./server", does: "app/port becomes PORT" },
+    { command: "proa run --prefix common/ --prefix app/ --restart -- ./server", does: "restart on every change" },
+  ],
+  run: async ({ args, options }, context) => (await import("./run.ts")).runWithKeys({ ...args, ...options }, context),
+});
+
+export const runCommands = [run];

@@ -1,0 +1,136 @@
+/** Implements `proa run`. At most one instance of the program runs at a time, and none outlives proa. */
+import { constants } from "node:os";
+import { isDeepStrictEqual } from "node:util";
+import { libraryClient } from "../../client/library.ts";
+import type { Context } from "../../context.ts";
+import { err } from "../../output/output.ts";
+import { usageError } from "../../parser/usage_error.ts";
+import { HandlerProcesses } from "../../process/handler_processes.ts";
+import { shellLine } from "../../process/process_group.ts";
+import { inheritedEnvironment } from "../../process/proxy_variables.ts";
+import { variablesOf, type Naming } from "./variables.ts";
+import { mirror } from "../../../src/client/watch/mirror.ts";
+import { ProaError } from "../../../src/lib/errors.ts";
+
+interface RunRequest extends Naming {
+  readonly cmd: readonly string[];
+  readonly prefix: readonly (string | true | undefined)[];
+  readonly restart: boolean;
+  readonly debounce: number;
+  readonly killAfter: number;
+}
+
+type Variables = Readonly<Record<string, string>>;
+
+/** Systems limit the size of all variables together; macOS has the lowest limit, 1 MiB with the arguments. */
+const environmentBytesMax = 768 * 1024;
+
+/** Ends the process with the status of the program. */
+export async function runWithKeys(request: RunRequest, context: Context): Promise<never> {
+  const prefixes = checkedPrefixes(request);
+  const client = libraryClient(context);
+  const sources = await Promise.all(
+    prefixes.map(async (prefix) => {
+      const states = mirror(client, prefix, undefined);
+      const items = (await states.next()).value ?? [];
+      if (items.length === 0) context.output.note(`proa: warning: there are no keys under ${prefix}`);
+      return { prefix, states, items };
+    }),
+  );
+  const current = (): Variables => {
+    const all = sources.flatMap(({ items, prefix }) => [...variablesOf(items, prefix, request)]);
+    if (Buffer.byteLength(all.join()) <= environmentBytesMax) return Object.fromEntries(all);
+    throw new ProaError("TOO_LARGE", `The variables have more than ${environmentBytesMax} bytes in total`);
+  };
+  const program = new Program(request, current, await HandlerProcesses.start(""), context);
+  const follow = async (source: (typeof sources)[number]): Promise<void> => {
+    for await (source.items of source.states) program.onChange();
+  };
+  if (request.restart) Promise.all(sources.map(follow)).catch((error: unknown) => program.fail(error));
+  else client.close();
+  process.exit(await program.run());
+}
+
+function checkedPrefixes({ cmd, prefix, envPrefix = "" }: RunRequest): readonly string[] {
+  const hint = "for example: proa run --prefix app/ -- ./server";
+  if (cmd.length === 0) throw usageError("run", "the program is missing", hint);
+  if (/\W/.test(envPrefix)) throw usageError("run", "--env-prefix may have only letters, digits and _");
+  if (prefix.length > 0 && prefix.every((each) => typeof each === "string")) return prefix;
+  throw usageError("run", "--prefix needs a prefix", hint);
+}
+
+class Program {
+  private variables: Variables;
+  private isRestarting = false;
+  private stoppedBy: NodeJS.Signals | null = null;
+  private failure: { readonly error: unknown } | null = null;
+  private debounceTimer: NodeJS.Timeout | undefined;
+  private killTimer: NodeJS.Timeout | undefined;
+
+  constructor(
+    private readonly request: RunRequest,
+    private readonly current: () => Variables,
+    private readonly processes: HandlerProcesses,
+    private readonly context: Context,
+  ) {
+    this.variables = current();
+    for (const signal of ["SIGINT", "SIGTERM", "SIGQUIT", "SIGHUP", "SIGUSR2", "SIGWINCH"] as const) {
+      process.on(signal, () => {
+        if (signal === "SIGINT" || signal === "SIGTERM" || signal === "SIGQUIT") this.stoppedBy = signal;
+        processes.signal(signal);
+      });
+    }
+  }
+
+  /** Resolves to the exit status once the program has ended for another reason than a restart. */
+  async run(): Promise<number> {
+    const command = (process.platform === "win32" ? "" : "exec ") + shellLine(this.request.cmd);
+    for (;;) {
+      const status = await this.processes.run({
+        command,
+        env: { ...inheritedEnvironment(), ...this.variables },
+        stdin: 0,
+      });
+      clearTimeout(this.killTimer);
+      this.killTimer = undefined;
+      if (this.failure !== null) throw this.failure.error;
+      if (!this.isRestarting) return status;
+      if (this.stoppedBy !== null) return 128 + constants.signals[this.stoppedBy];
+      this.isRestarting = false;
+    }
+  }
+
+  onChange(): void {
+    this.debounceTimer ??= setTimeout(() => {
+      this.debounceTimer = undefined;
+      this.restartIfChanged();
+    }, this.request.debounce);
+  }
+
+  /** The watch has failed permanently. The program is stopped, because it would otherwise miss changes unnoticed. */
+  fail(error: unknown): void {
+    this.failure = { error };
+    this.terminate();
+  }
+
+  private restartIfChanged(): void {
+    try {
+      const variables = this.current();
+      if (this.stoppedBy !== null || isDeepStrictEqual(variables, this.variables)) return;
+      this.variables = variables;
+    } catch (error) {
+      if (!(error instanceof ProaError)) throw error;
+      err(`proa: warning: not restarting: ${error.message}\n`);
+      return;
+    }
+    this.context.output.note("proa: variables changed, restarting the program");
+    this.isRestarting = true;
+    this.terminate();
+  }
+
+  private terminate(): void {
+    if (this.killTimer !== undefined) return;
+    this.processes.signal("SIGTERM");
+    this.killTimer = setTimeout(() => this.processes.signal("SIGKILL"), this.request.killAfter);
+  }
+}

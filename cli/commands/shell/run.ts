@@ -1,0 +1,77 @@
+/** Implements `proa shell`: hands the connection settings to each command through its environment. */
+import { mkdirSync } from "node:fs";
+import { dirname, join } from "node:path";
+import { isatty } from "node:tty";
+import { connectionVariables } from "../../client/connection_options.ts";
+import { endpointsOf } from "../../client/endpoints.ts";
+import type { Context } from "../../context.ts";
+import { readLines } from "../../input/line_reader.ts";
+import { inheritedEnvironment } from "../../process/proxy_variables.ts";
+import { exitOfSignal } from "../../process/stop_signals.ts";
+import { Prompt, runWords, wordsOf } from "./prompt.ts";
+import { processAuthorization } from "../../../src/client/credentials.ts";
+import { ProaError } from "../../../src/lib/errors.ts";
+import { demoDirectory } from "../../../src/local/paths.ts";
+
+export async function shell(context: Context): Promise<void> {
+  const { commands, runtime, globals, output } = context;
+  const session = {
+    self: runtime.self,
+    env: environmentOf(context),
+    check: rejectOtherCluster.bind(null, globals.context),
+  };
+  if (!isatty(0) || !isatty(1)) {
+    for await (const lines of readLines("-")) {
+      for (const { bytes } of lines) {
+        const words = wordsOf(Buffer.from(bytes).toString(), session);
+        if (words[0] === "quit" || words[0] === "exit") return;
+        const status = words.length === 0 ? 0 : await runWords(words, session, "ignore");
+        if (status !== 0) process.exit(status);
+      }
+    }
+    return;
+  }
+  process.on("SIGINT", () => undefined); // Ctrl-C interrupts the running command only
+  const cluster = globals.context === undefined ? endpointsOf(context).join(",") : `context ${globals.context}`;
+  output.note(`${cluster}, space ${globals.space ?? "default"}. Type help for commands, quit to leave.`);
+  const prompt = new Prompt({ ...session, commands, directory: null, historyFile: historyFileOf(context), nodes: [] });
+  if ((await prompt.run()) === "interrupt") process.exit(exitOfSignal.SIGINT);
+}
+
+/** The session's variables would override another context, so the command would silently go to the wrong cluster. */
+function rejectOtherCluster(current: string | undefined, words: readonly string[]): void {
+  const options = words.slice(0, words.includes("--") ? words.indexOf("--") : undefined);
+  const named = /(?:^|\0)--context[=\0]([^\0]*)/.exec(options.join("\0"))?.[1] ?? current;
+  if (named === current && !/^context (use|add)\b/.test(words.join(" "))) return;
+  throw new ProaError("USAGE", "A shell stays with the cluster that it was started for", {
+    hint: "quit, then run: proa shell --context NAME",
+  });
+}
+
+function environmentOf(context: Context): NodeJS.ProcessEnv {
+  const { context: name, output, timeoutMs, quiet, verbose, color } = context.globals;
+  const [scheme, encoded = ""] = processAuthorization()?.split(" ") ?? [];
+  return {
+    ...inheritedEnvironment(),
+    PROA_ENDPOINTS: endpointsOf(context).join(","),
+    ...connectionVariables(context),
+    ...(name !== undefined && { PROA_CONTEXT: name }),
+    ...(scheme === "Basic" && { PROA_USER: Buffer.from(encoded, "base64").toString() }), // with the typed password
+    ...(timeoutMs !== null && { PROA_TIMEOUT: `${timeoutMs}ms` }),
+    PROA_OUTPUT: output,
+    PROA_QUIET: String(quiet),
+    PROA_VERBOSE: String(verbose),
+    PROA_COLOR: color,
+  };
+}
+
+function historyFileOf({ env }: Context): string | null {
+  const demo = demoDirectory(env);
+  if (demo === null) return null;
+  try {
+    mkdirSync(dirname(demo), { recursive: true, mode: 0o700 });
+    return join(dirname(demo), "shell_history");
+  } catch {
+    return null; // a read-only home, as in a container: the shell works without history
+  }
+}

@@ -1,0 +1,58 @@
+/** Reads a directory tree: each file is a key, named by its relative path, with exactly the file's bytes. */
+import { readdirSync, realpathSync, statSync } from "node:fs";
+import { join, sep } from "node:path";
+import { fileBytes } from "../input/file_bytes.ts";
+import type { Source } from "./source.ts";
+import { ProaError } from "../../src/lib/errors.ts";
+import { defaultCommandLimits } from "../../src/wire/limits.ts";
+
+const { valueBytesMax } = defaultCommandLimits;
+const batchFiles = 64;
+
+/** Metadata of git, macOS, ext4 and Kubernetes volumes (`..data`), which is not configuration. */
+export function isSkippedName(name: string): boolean {
+  return [".git", ".DS_Store", "lost+found"].includes(name) || name.startsWith("..");
+}
+
+/** Lists and checks all files before any is read. Throws USAGE and TOO_LARGE. */
+export function directorySource(directory: string): Source {
+  const root = realpathSync(directory);
+  const keys: string[] = [];
+  const notes: string[] = [];
+  const walk = (prefix: string, parents: readonly string[]): void => {
+    for (const name of readdirSync(join(root, prefix)).sort()) {
+      const key = prefix + name;
+      if (isSkippedName(name)) {
+        notes.push(`skipped ${key}`);
+        continue;
+      }
+      const path = realpathSync(join(root, key));
+      if (parents.includes(path)) throw badFile(key, "the symbolic link forms a loop");
+      if (!path.startsWith(join(root, sep))) throw badFile(key, "the symbolic link leads outside the directory");
+      const status = statSync(path);
+      if (status.isDirectory()) walk(`${key}/`, [...parents, path]);
+      else if (!status.isFile()) throw badFile(key, "it is not a regular file");
+      else if (status.size > valueBytesMax) throw tooLarge(key);
+      else keys.push(key);
+    }
+  };
+  walk("", [root]);
+  function* pairs() {
+    for (let at = 0; at < keys.length; at += batchFiles) {
+      yield keys.slice(at, at + batchFiles).map((key) => {
+        const value = fileBytes(join(root, key), { what: "a value", bytesMax: valueBytesMax });
+        if (value === null) throw tooLarge(key);
+        return { line: 0, command: { key: Buffer.from(key), value, ifRevision: null }, dropped: null };
+      });
+    }
+  }
+  return { form: "directory", titleLines: 0, notes, pairs };
+}
+
+function badFile(key: string, reason: string): ProaError {
+  return new ProaError("USAGE", `Cannot import ${key}: ${reason}`);
+}
+
+function tooLarge(key: string): ProaError {
+  return new ProaError("TOO_LARGE", `Cannot import ${key}: a value has at most ${valueBytesMax} bytes`);
+}

@@ -1,0 +1,71 @@
+/** Turns a nested document into keys: the names on the path to each value, joined by slashes. */
+import { pairOf } from "./pair.ts";
+import type { Pair } from "./pair.ts";
+import { ProaError } from "../../src/lib/errors.ts";
+
+/** The deepest nesting that is imported or exported. */
+export const depthMax = 100;
+
+/** A number, boolean or date as it was written. Converting it to a value would turn 1.10 into 1.1. */
+export class Literal {
+  constructor(readonly text: string) {}
+}
+
+/** The keys of a document, and the names of those that were skipped because their value is null. */
+export interface Flattened {
+  readonly pairs: Pair[];
+  readonly nulls: string[];
+}
+
+/** Mappings may be objects or Maps. Lists and empty mappings are stored as JSON. Throws USAGE. */
+export function flatten(document: unknown): Flattened {
+  const result: Flattened = { pairs: [], nulls: [] };
+  const seen = new Set<string>();
+  const visit = (value: unknown, key: string, depth: number): void => {
+    const members = membersOf(value, depth);
+    if (members !== null && members.length > 0) {
+      for (const [name, member] of members) visit(member, `${key}/${name}`, depth + 1);
+      return;
+    }
+    if (seen.has(key)) throw badDocument(`two entries give the key ${JSON.stringify(key)}`);
+    seen.add(key);
+    if (value === null) result.nulls.push(key);
+    else if (value instanceof Uint8Array)
+      result.pairs.push(pairOf({ key, value_b64: Buffer.from(value).toString("base64") }, 0));
+    else result.pairs.push(pairOf({ key, value: valueText(value) }, 0));
+  };
+  const members = document === null ? [] : membersOf(document, 0);
+  if (members === null) throw badDocument("its top level must be a mapping of names to values");
+  for (const [name, member] of members) visit(member, name, 1);
+  return result;
+}
+
+/** A string or literal as it is, anything else as JSON. */
+export function valueText(value: unknown): string {
+  if (typeof value === "string") return value;
+  return value instanceof Literal ? value.text : jsonOf(value, 0);
+}
+
+export function badDocument(reason: string): ProaError {
+  return new ProaError("USAGE", `Cannot import the document: ${reason}`, { hint: "see proa help kv import" });
+}
+
+function membersOf(value: unknown, depth: number): readonly (readonly [string, unknown])[] | null {
+  if (depth > 10 * depthMax) throw badDocument("it is nested too deeply, or refers to itself");
+  if (value instanceof Map)
+    return [...(value as Map<unknown, unknown>)].map(([name, member]) => [valueText(name), member]);
+  if (value instanceof Set) throw badDocument("sets are not supported; use a list");
+  if (typeof value !== "object" || value === null) return null;
+  return Array.isArray(value) || value instanceof Literal || value instanceof Uint8Array ? null : Object.entries(value);
+}
+
+function jsonOf(value: unknown, depth: number): string {
+  const members = membersOf(value, depth);
+  if (members !== null)
+    return `{${members.map(([name, member]) => `${JSON.stringify(name)}:${jsonOf(member, depth + 1)}`).join(",")}}`;
+  if (Array.isArray(value)) return `[${value.map((element) => jsonOf(element, depth + 1)).join(",")}]`;
+  if (value instanceof Uint8Array) throw badDocument("a list cannot hold binary data");
+  if (!(value instanceof Literal)) return JSON.stringify(value);
+  if (/^(?:true|false)$/i.test(value.text)) return value.text.toLowerCase();
+  return /^-?(?:0|[1-9]\d*)(?:\.\d+)?(?:e[+-]?\d+)?$/i.test(value.text) ? value.text : JSON.stringify(value.text);
+}

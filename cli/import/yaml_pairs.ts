@@ -1,0 +1,61 @@
+/** Reads YAML. Scalars keep the text that they were written with, so `007` and `1.10` stay as they are. */
+import { isScalar, LineCounter, parseAllDocuments, visit } from "yaml";
+import type { Document } from "yaml";
+import { wrappedRecords } from "./other_tools.ts";
+import { badLine, pairOf } from "./pair.ts";
+import { badDocument, flatten, Literal, valueText } from "./tree.ts";
+import type { Flattened } from "./tree.ts";
+
+/** With `unwraps`, a Kubernetes ConfigMap or Secret gives its data. Throws USAGE. */
+export function readYaml(text: string, unwraps: boolean): Flattened {
+  const lineCounter = new LineCounter();
+  const lineAt = (offset = 0): number => lineCounter.linePos(offset).line;
+  // The parser's own check for duplicate names takes quadratic time.
+  const all = parseAllDocuments(text, { lineCounter, merge: true, uniqueKeys: false, prettyErrors: false });
+  const [problem] = all.flatMap(({ errors, warnings }) => [...errors, ...warnings]);
+  if (problem !== undefined) throw badLine(lineAt(problem.pos[0]), `invalid YAML: ${problem.message}`);
+  const [document, second] = all.filter(({ contents }) => !isScalar(contents) || contents.value !== null);
+  if (second !== undefined)
+    throw badLine(lineAt(second.range[0]), "a second YAML document begins", "import one document at a time");
+  if (document === undefined) return flatten(null);
+  keepLiterals(document, lineAt);
+  const tree = resolved(document);
+  const isWrapped =
+    unwraps && document.has("apiVersion") && /^(?:ConfigMap|Secret|List)$/.test(String(document.get("kind")));
+  const records = isWrapped ? wrappedRecords(JSON.parse(valueText(tree)) as Record<string, unknown>, 1) : null;
+  return records === null ? flatten(tree) : { pairs: records.map((record) => pairOf(record, 0)), nulls: [] };
+}
+
+function keepLiterals(document: Document, lineAt: (offset?: number) => number): void {
+  visit(document, {
+    Map(_place, map) {
+      const names = new Set<string | undefined>();
+      for (const { key } of map.items) {
+        if (!isScalar(key))
+          throw badLine(
+            lineAt(map.range?.[0]),
+            "a name must be a scalar",
+            "put quotes around a value that begins with {{",
+          );
+        if (typeof key.value === "symbol") continue; // the merge key, <<
+        if (names.has(key.source))
+          throw badLine(lineAt(key.range?.[0]), `the name ${JSON.stringify(key.source)} appears twice`);
+        names.add(key.source);
+      }
+    },
+    Scalar(place, scalar) {
+      const { value, source = "" } = scalar;
+      const isConverted = typeof value === "number" || typeof value === "boolean" || value instanceof Date;
+      if (place === "key" && typeof value !== "symbol") scalar.value = source;
+      else if (isConverted) scalar.value = new Literal(source);
+    },
+  });
+}
+
+function resolved(document: Document): unknown {
+  try {
+    return document.toJS({ mapAsMap: true, maxAliasCount: 10_000 });
+  } catch (error) {
+    throw badDocument(error instanceof Error ? error.message : String(error)); // a bad alias or merge
+  }
+}

@@ -1,0 +1,112 @@
+/** Compares a range at two revisions, and undoes the differences with conditional writes. */
+import { txnOperationsMax } from "../../wire/mod.ts";
+import type { Client } from "../client.ts";
+import { isLockKey } from "../leases/lock.ts";
+import { NotAppliedError } from "../outcomes.ts";
+import type { KeyValue } from "./key_value.ts";
+import type { Selection } from "./selection.ts";
+
+/** A key whose value differs between two revisions; null where it did not exist. */
+export interface Difference {
+  readonly key: Uint8Array;
+  readonly before: KeyValue | null;
+  readonly after: KeyValue | null;
+}
+
+/** `unchanged`: the key has its old value already. The last three are the reasons why a key was not reverted. */
+export type RevertOutcome = "restored" | "deleted" | "unchanged" | "conflict" | "lease_expired" | "lock";
+
+export interface Reverted {
+  readonly key: Uint8Array;
+  readonly outcome: RevertOutcome;
+}
+
+const batchBytesMax = 512 * 1024;
+const batchesInFlightMax = 16;
+
+/** The differences in key order, in bounded memory. Rejects with COMPACTED or FUTURE_REVISION. */
+export async function* differences(
+  client: Client,
+  selection: Selection,
+  { from, until }: { readonly from: number; readonly until: number },
+): AsyncGenerator<Difference, void, void> {
+  const [older, newer] = [client.scan(selection, { revision: from }), client.scan(selection, { revision: until })];
+  const next = async (items: typeof older): Promise<KeyValue | null> => (await items.next()).value ?? null;
+  let [left, right] = [await next(older), await next(newer)];
+  for (;;) {
+    const order = left === null || right === null ? 0 : Buffer.compare(left.key, right.key);
+    const [before, after] = [order <= 0 ? left : null, order >= 0 ? right : null];
+    const key = (before ?? after)?.key;
+    if (key === undefined) return;
+    if (!haveSameValue(before, after)) yield { key, before, after };
+    if (before !== null) left = await next(older);
+    if (after !== null) right = await next(newer);
+  }
+}
+
+/**
+ * Gives each key its state `before`, if it is still in its state `after`. Keys are written in transactions: one revision
+ * for each key would push the revision that is being read out of the history.
+ */
+export async function* revert(
+  client: Client,
+  changes: AsyncIterable<Difference> | Iterable<Difference>,
+): AsyncGenerator<Reverted, void, void> {
+  let batches: Difference[][] = [];
+  let bytes = 0;
+  const flush = async (): Promise<readonly Reverted[]> =>
+    (await Promise.all(batches.map((batch) => revertBatch(client, batch)))).flat();
+  for await (const change of changes) {
+    if (isLockKey(change.key)) {
+      yield { key: change.key, outcome: "lock" }; // deleting the holder's key would give the lock a second holder
+      continue;
+    }
+    const size = 2 * change.key.length + (change.before?.value.length ?? 0);
+    const batch = batches.at(-1);
+    bytes += size;
+    if (batch !== undefined && batch.length < txnOperationsMax && bytes <= batchBytesMax) {
+      batch.push(change);
+      continue;
+    }
+    if (batches.length === batchesInFlightMax) {
+      yield* await flush();
+      batches = [];
+    }
+    batches.push([change]);
+    bytes = size;
+  }
+  yield* await flush();
+}
+
+/** If the transaction fails, its halves are tried separately, down to the single keys that cannot be reverted. */
+async function revertBatch(client: Client, batch: readonly Difference[]): Promise<readonly Reverted[]> {
+  const failure = await tryBatch(client, batch);
+  if (failure === null)
+    return batch.map(({ key, before }) => ({ key, outcome: before === null ? "deleted" : "restored" }));
+  const [only] = batch;
+  if (only !== undefined && batch.length === 1) {
+    const isDone = haveSameValue(only.before, await client.get(only.key));
+    return [{ key: only.key, outcome: isDone ? "unchanged" : failure }];
+  }
+  const halves = [batch.slice(0, batch.length >> 1), batch.slice(batch.length >> 1)];
+  return (await Promise.all(halves.map((half) => revertBatch(client, half)))).flat();
+}
+
+async function tryBatch(client: Client, batch: readonly Difference[]): Promise<"conflict" | "lease_expired" | null> {
+  try {
+    const { succeeded } = await client.txn({
+      if: batch.map(({ key, after }) => ({ key, modRevision: after?.modRevision ?? 0 })),
+      then: batch.map(({ key, before }) =>
+        before === null ? { delete: key } : { put: key, value: before.value, lease: before.lease },
+      ),
+    });
+    return succeeded ? null : "conflict";
+  } catch (error) {
+    if (error instanceof NotAppliedError && error.code === "LEASE_NOT_FOUND") return "lease_expired";
+    throw error;
+  }
+}
+
+function haveSameValue(one: KeyValue | null, other: KeyValue | null): boolean {
+  return one === null || other === null ? one === other : Buffer.compare(one.value, other.value) === 0;
+}

@@ -1,0 +1,154 @@
+/** Everyday commands on the executable: synchronize, undo, edit, list, run and shell. */
+import { expect, test } from "bun:test";
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import { dirname } from "node:path";
+import { connect, type Client } from "../../src/mod.ts";
+import { withCluster } from "../api/service_cluster.ts";
+import { proaBinary } from "../helpers/binary.ts";
+import { run } from "../helpers/run.ts";
+import { inTempDirectory } from "../helpers/temp_directory.ts";
+import { leftOut, missing } from "../helpers/tools.ts";
+import { until } from "../helpers/until.ts";
+
+const binary = proaBinary();
+const noTerminal = missing(["script"]);
+
+interface Scene {
+  readonly client: Client;
+  readonly env: NodeJS.ProcessEnv;
+  /** Runs a shell line. Returns stdout and stderr, followed by the exit status unless it is 0. */
+  readonly sh: (line: string) => Promise<string>;
+}
+
+function onNode(body: (scene: Scene) => Promise<void>): Promise<void> {
+  return withCluster(1, (cluster) =>
+    inTempDirectory(async (cwd) => {
+      const endpoint = `127.0.0.1:${(await cluster.leader()).service.port}`;
+      const PATH = `${dirname(binary)}:${process.env["PATH"] ?? ""}`;
+      const env = { PATH, HOME: cwd, TMPDIR: cwd, PROA_ENDPOINTS: endpoint, PROA_TIMEOUT: "60s", TERM: "dumb" };
+      using client = connect({ endpoints: [endpoint], timeoutMs: 60_000 });
+      const sh = async (line: string): Promise<string> => {
+        const { status, stdout } = await run("sh", ["-c", `exec 2>&1; ${line}`], { cwd, env });
+        return status === 0 ? stdout : `${stdout}exit ${String(status)}`;
+      };
+      await body({ client, env, sh });
+    }),
+  );
+}
+
+test("--delete makes a prefix equal to an export in each format, and a bad input deletes nothing", () =>
+  onNode(async ({ client, sh }) => {
+    await sh("printf 'A: 1\\nB: two words\\n' | proa kv import --prefix app/");
+    for (const path of ["a.jsonl", "a.json", "a.yaml", "a.env", "a/"]) {
+      await client.txn({
+        then: [{ put: "copy/A", value: "0" }, { put: "copy/extra", value: "" }, { delete: "copy/B" }],
+      });
+      const copy = `proa kv export ${path} --prefix app/ -q && proa kv import ${path} --prefix copy/ --delete -q`;
+      expect(await sh(`${copy} && proa ls copy/ --values`)).toBe("copy/A\t1\ncopy/B\ttwo words\n");
+    }
+    const revision = await client.revision();
+    expect(await sh("proa kv import a.env --prefix app/ --delete")).toContain("imported 0 keys, skipped 2, deleted 0");
+    expect(await sh("echo A=1 | proa kv import --prefix app/ --delete --dry-run")).toContain("- app/B\n");
+    for (const input of ["", "A=2\\nbroken", '{"a":{"b":1}}'])
+      expect(await sh(`printf '${input}' | proa kv import --prefix app/ --delete`)).toEndWith("exit 2");
+    for (const line of [
+      "proa kv import a.env --delete",
+      "proa kv import a.env --prefix --delete",
+      "echo then del-prefix | proa kv txn",
+      "proa del --end ''",
+    ])
+      expect(await sh(line)).toEndWith("exit 2");
+    expect(await client.revision()).toBe(revision);
+  }));
+
+test("a revert keeps later changes, and names what it could not restore", () =>
+  onNode(async ({ client, sh }) => {
+    await client.txn({ then: ["a/1", "a/2", "a/3"].map((put) => ({ put, value: "old" })) });
+    await client.put("a/leased", "old", { ttlMs: 600_000 });
+    await client.deleteRange({ prefix: "a/" });
+    await client.put("a/2", "new");
+    const said = await sh("proa kv revert --prefix a/ --rev 3 --until 4");
+    expect(said).toContain(
+      "a/2: it has been changed since\nnot reverted: a/leased: its lease has ended\nrestored 2 keys",
+    );
+    expect(said).toEndWith("exit 6");
+    expect(await sh("proa ls a/ --values")).toBe("a/1\told\na/2\tnew\na/3\told\n");
+    expect(await sh("proa kv diff a/2 --rev 2 -q")).toBe("~ a/2\n    -old\n    +new\n");
+    expect(await sh("proa kv revert a/2 -q; proa ls a/")).toBe("a/1\na/3\n");
+    const lock = await client.lock("x");
+    expect(await sh("proa kv revert --prefix '' --rev 1")).toContain("it belongs to a lock");
+    expect(await sh("proa ls")).toBe(`${lock.key}\n`);
+  }));
+
+test.skipIf(noTerminal !== null)(
+  `100,000 keys come back by the printed command${leftOut(noTerminal)}`,
+  () =>
+    onNode(async ({ client, sh }) => {
+      for (let at = 0; at < 100_000; at += 100)
+        await client.txn({
+          then: Array.from({ length: 100 }, (_, i) => ({ put: `a/${i % 2}/${at + i}`, value: String(at + i) })),
+        });
+      await client.put("a/00", "");
+      expect(await sh("proa ls a/ --depth 1")).toBe("a/0/\na/00\na/1/\n");
+      const digest = await sh("proa ls --values | cksum");
+      const reply = (word: string) =>
+        sh(`echo ${word} | script -qec "PROA_ENDPOINTS= proa del --prefix '' -e $PROA_ENDPOINTS" /dev/null`);
+      expect(await reply("n")).toContain("Cancelled");
+      const [, undo = ""] = /deleted=100001\s+undo: (.*)/.exec(await reply("y")) ?? [];
+      expect(undo).toContain("--endpoints");
+      expect(await sh(undo)).toStartWith("restored 100001 keys");
+      expect(await sh("proa ls --values | cksum")).toBe(digest);
+    }),
+  120_000,
+);
+
+test("an edit is saved by compare-and-set, and a conflict keeps the text", () =>
+  onNode(async ({ client, sh }) => {
+    const { lease } = await client.put("k", "1", { ttlMs: 600_000 });
+    expect(await sh("EDITOR='echo 1 >' proa kv edit k")).toBe("not changed\n");
+    expect(await sh("EDITOR='echo 2 >' proa kv edit k -q; proa get k; ls")).toBe("2");
+    expect((await client.get("k"))?.lease).toBe(lease);
+    const said = await sh("EDITOR='proa put k theirs -q; echo mine >' proa kv edit k");
+    expect([said.slice(-6), (await client.get("k"))?.text]).toEqual(["exit 6", "theirs"]);
+    await sh(/proa kv put .*/.exec(said)?.[0] ?? "");
+    expect((await client.get("k"))?.text).toBe("mine");
+  }));
+
+test("proa run passes keys as variables, and restarts the program for a valid change", () =>
+  onNode(async ({ client, sh, env }) => {
+    await client.put("base/db/host", "base");
+    await client.put("app/db/host", "a $b");
+    expect(
+      await sh("HTTPS_PROXY=p proa run --prefix base/ --prefix app/ -- sh -c 'echo $DB_HOST $HTTPS_PROXY; exit 9'"),
+    ).toBe("a $b p\nexit 9");
+    const program = ["sh", "-c", 'echo "with $DB_HOST"; exec sleep 60'];
+    const child = spawn(binary, ["run", "--prefix", "app/", "--restart", "--debounce", "1ms", "--", ...program], {
+      env,
+    });
+    const ended = once(child, "close");
+    let output = "";
+    for (const stream of [child.stdout, child.stderr]) stream.on("data", (bytes) => (output += String(bytes)));
+    const printed = (text: string) => until(text, () => Promise.resolve(output.includes(text)));
+    try {
+      await printed("with a $b");
+      await client.put("app/db-host", "next");
+      await printed("also gives DB_HOST");
+      await client.delete("app/db/host");
+      await printed("with next");
+    } finally {
+      child.kill();
+    }
+    expect([(await ended)[0], output.match(/^with /gm)?.length]).toEqual([143, 2]);
+  }));
+
+test.skipIf(noTerminal !== null)(`proa shell runs commands from a terminal or a script${leftOut(noTerminal)}`, () =>
+  onNode(async ({ sh }) => {
+    expect(await sh(`printf 'put a "1 2"\\nget a\\nquit\\n' | script -qec 'proa shell' /dev/null`)).toContain(
+      "ok rev=2\r\n1 2\r\n",
+    );
+    expect(await sh("printf '# note\\nget b\\nput b 1\\n' | proa shell")).toEndWith("exit 5");
+    expect(await sh("echo del a --context other | proa shell")).toEndWith("exit 2");
+    expect(await sh("proa ls")).toBe("a\n");
+  }),
+);
