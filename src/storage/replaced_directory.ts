@@ -6,6 +6,7 @@ import { lockFile } from "./directory_lock.ts";
 import { explainingFileErrors, namesIn, syncDirectory } from "./files.ts";
 import { identityFile } from "./identity.ts";
 import { copyOwner, isStoreFile } from "./restored_directory.ts";
+import { databaseFile } from "./sqlite_database.ts";
 
 /** Subdirectories of the data directory. Their presence records how far a replacement in place has come. */
 const building = "recovery.new";
@@ -32,8 +33,9 @@ export function replaceDirectory(
       renameSync(inside, beside);
     } catch (error) {
       if (!["EXDEV", "EACCES", "EPERM", "EROFS"].includes(errorCode(error) ?? "")) throw error;
-      copyOwner(directory, inside);
       mkdirSync(join(directory, outgoing), { recursive: true, mode: 0o700 });
+      // The root of a volume often belongs to root even if the node runs as another user.
+      for (const name of [building, outgoing]) copyOwner(join(directory, databaseFile), join(directory, name));
       syncDirectory(directory);
       renameSync(inside, join(directory, ready));
       syncDirectory(directory);

@@ -14,9 +14,9 @@ const page = join(dirname(dirname(dirname(fileURLToPath(import.meta.url)))), "do
 
 /** The lines of the page from the recovery on to the check of the new cluster. */
 function steps(): readonly string[] {
-  const [block = ""] = /^ {4}proa node recover [^]*?^ {4}proa cluster status --check$/m.exec(
-    readFileSync(page, "utf8"),
-  ) ?? [""];
+  const [block = ""] = /^proa node recover [^]*?^proa cluster status --check$/m.exec(readFileSync(page, "utf8")) ?? [
+    "",
+  ];
   return block
     .split("\n")
     .map((line) => line.trim())

@@ -14,6 +14,7 @@ import { ProaError } from "../../../src/lib/errors.ts";
 import { isRecord, parseJson } from "../../../src/lib/json.ts";
 import { sleep } from "../../../src/lib/sleep.ts";
 import { machineId } from "../../../src/runtime/machine.ts";
+import { type BackupStatus, backupStatusShape } from "../../../src/service/backup/schedule.ts";
 
 export interface Examination {
   readonly endpoints: readonly string[];
@@ -31,6 +32,8 @@ export interface Examination {
   readonly spaces: readonly SpaceReport[];
   /** Whether clients must be users of the cluster; null where no node tells. */
   readonly hasUsers: boolean | null;
+  /** Undefined without a leader, without the role root, and for older builds. */
+  readonly backup?: BackupStatus | undefined;
   /** The machine on which the doctor runs; null where the system does not tell. */
   readonly here: string | null;
   /** The certificate that the doctor shows to nodes; null where it shows none. */
@@ -95,6 +98,7 @@ export async function examine(context: Context): Promise<Examination> {
     roundTrips: roundTripsOf(first.reports, seen.reports),
     spaces: leader === null ? [] : await spacesAt(client, endpoint, leader),
     hasUsers: leader === null ? null : await hasUsers(client, endpoint),
+    backup: leader === null ? undefined : await backupAt(client, endpoint),
     here: machineId(),
     ownCertificate: await ownCertificateOf(context),
     version: productVersion,
@@ -155,6 +159,11 @@ async function hasUsers(client: HttpClient, endpoint: string): Promise<boolean |
   const answer = await client.ask(endpoint, { method: "GET", path: "/v1/auth" }, machineMs);
   const auth = answer.kind === "answered" ? parseJson(answer.answer.body) : null;
   return isRecord(auth) && typeof auth["enabled"] === "boolean" ? auth["enabled"] : null;
+}
+
+async function backupAt(client: HttpClient, endpoint: string): Promise<BackupStatus | undefined> {
+  const result = await client.ask(endpoint, { method: "GET", path: "/v1/backup" }, machineMs);
+  return result.kind === "answered" ? backupStatusShape.safeParse(parseJson(result.answer.body)).data : undefined;
 }
 
 function roundTripsOf(...looks: readonly (readonly NodeReport[])[]): ReadonlyMap<number, number> {

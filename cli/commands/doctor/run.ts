@@ -1,6 +1,7 @@
 /** `proa doctor`: examines the cluster, runs each check, and prints the findings. */
 import type { Context } from "../../context.ts";
 import { agreementFindings } from "./checks/agreement.ts";
+import { backupFindings } from "./checks/backups.ts";
 import { certificateFindings } from "./checks/certificates.ts";
 import { clockFindings } from "./checks/clocks.ts";
 import { followerFindings } from "./checks/followers.ts";
@@ -25,6 +26,7 @@ const checks: readonly ((found: Examination) => readonly Finding[])[] = [
   settingFindings,
   clockFindings,
   certificateFindings,
+  backupFindings,
 ];
 
 /** All findings, most severe first. */
