@@ -1,10 +1,10 @@
 /** The status of a node as it leaves the service port: each field under a name in snake_case. */
-import type { NodeStatus } from "../../node/mod.ts";
+import type { NodeStatus, ReplicaStatus } from "../../node/mod.ts";
 import { groupZero, type ServedGroup } from "../group.ts";
 import type { Router } from "../routing/router.ts";
 
 /** The counters of the transport stand there twice: `messages_sent`, and `messagesSent` for programs that know that name. */
-export function statusJson(status: NodeStatus): Readonly<Record<string, unknown>> {
+export function statusJson(status: NodeStatus | ReplicaStatus): Readonly<Record<string, unknown>> {
   const twins = Object.entries(status.transport).map(([name, value]) => [snakeCase(name), value] as const);
   return { ...status, transport: { ...status.transport, ...Object.fromEntries(twins) } };
 }

@@ -13,21 +13,26 @@ export const contentTypes: Readonly<Record<Format, string>> = {
 
 /** Metrics without a value are left out. */
 export function exposition(readings: Readings, format: Format): string {
-  const parts = metrics.map((metric) => {
+  return expose(metrics, readings, format);
+}
+
+/** Formats any table of metrics. */
+export function expose<Source>(table: readonly Metric<Source>[], readings: Source, format: Format): string {
+  const parts = table.map((metric) => {
     const samples = samplesOf(metric, readings);
     return samples.length === 0 ? "" : head(metric, format) + samples.map((sample) => lines(metric, sample)).join("");
   });
   return parts.join("") + (format === "openMetrics" ? "# EOF\n" : "");
 }
 
-function head({ name, type, unit, help }: Metric, format: Format): string {
+function head({ name, type, unit, help }: Metric<never>, format: Format): string {
   if (format === "prometheus") return `# HELP ${name} ${escapeHelp(help)}\n# TYPE ${name} ${type}\n`;
   const family = name.replace(/_total$/, "");
   const unitLine = unit === undefined ? "" : `# UNIT ${family} ${unit}\n`;
   return `# TYPE ${family} ${type}\n${unitLine}# HELP ${family} ${escapeLabel(help)}\n`;
 }
 
-function lines({ name }: Metric, { labels, value }: Sample): string {
+function lines({ name }: Metric<never>, { labels, value }: Sample): string {
   const pairs = Object.entries(labels).map(([label, text]) => `${label}="${escapeLabel(String(text))}"`);
   if (!(value instanceof Durations)) return line(name, pairs, value);
   const counts = value.cumulative();

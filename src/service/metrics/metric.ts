@@ -1,6 +1,6 @@
 /** What a metric is: its name and meaning as Prometheus shows them, and where its values come from. */
 import type { Durations } from "../../lib/duration_histogram.ts";
-import type { NodeMetrics, NodeStatus } from "../../node/mod.ts";
+import type { NodeMetrics, NodeStatus, ReplicaStatus } from "../../node/mod.ts";
 import type { DataFigures, ProcessFigures } from "../../runtime/machine.ts";
 import type { ShownCertificate } from "../access/tls.ts";
 import type { BackupStatus } from "../backup/schedule.ts";
@@ -23,6 +23,12 @@ export interface Readings {
   readonly certificates?: readonly ShownCertificate[];
 }
 
+/** The readings that do not depend on the kind of state machine. */
+export interface ReplicaReadings {
+  readonly status: ReplicaStatus;
+  readonly node: Pick<NodeMetrics, "counted" | "syncs" | "peers"> & { readonly load: { readonly pendingWrites: number } };
+}
+
 /** What the metrics of a space are read from, by its name. */
 export interface SpaceReadings {
   readonly space: string;
@@ -32,7 +38,7 @@ export interface SpaceReadings {
   readonly quota: number;
 }
 
-export interface Metric {
+export interface Metric<Source = Readings> {
   readonly name: string;
   readonly type: "counter" | "gauge" | "histogram";
   /** The name ends with it, before `_total`. */
@@ -42,7 +48,7 @@ export interface Metric {
   /** In the order in which they are written. The values of each come from a fixed set, or from the members of the cluster. */
   readonly labels?: readonly string[];
   /** One value for a metric without labels; null where this node has none. */
-  readonly read: (readings: Readings) => number | Durations | null | readonly Sample[];
+  readonly read: (readings: Source) => number | Durations | null | readonly Sample[];
   /** For spaces besides `default`, of which there may be thousands; without it there are no such figures. */
   readonly readOther?: (readings: SpaceReadings) => number | null;
 }

@@ -1,7 +1,7 @@
 /** The metrics of a node as a whole: its connections to peers, its disk, its process and its build. */
 import { internalErrorCounts } from "../../net/http/failure_boundary.ts";
 import type { DataFigures, ProcessFigures } from "../../runtime/machine.ts";
-import type { Metric } from "./metric.ts";
+import type { Metric, ReplicaReadings } from "./metric.ts";
 
 const transport: readonly Metric[] = [
   {
@@ -51,14 +51,16 @@ const transport: readonly Metric[] = [
   },
 ];
 
-const disk: readonly Metric[] = [
-  {
+export const fsyncDuration: Metric<ReplicaReadings> = {
     name: "proa_fsync_duration_seconds",
     type: "histogram",
     unit: "seconds",
     help: "Time to commit one transaction to the log on disk, with its fsync",
     read: ({ node }) => node.syncs,
-  },
+  };
+
+const disk: readonly Metric[] = [
+  fsyncDuration,
   {
     name: "proa_backup_age_seconds",
     type: "gauge",

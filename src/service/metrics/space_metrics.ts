@@ -1,10 +1,10 @@
 /** The metrics of one replicated space: its leader, its log, its requests, its peers and what it keeps. Each has the label `space`. */
 import { snakeCase } from "../cluster/status_json.ts";
-import type { Metric, Readings } from "./metric.ts";
+import type { Metric, Readings, ReplicaReadings } from "./metric.ts";
 import type { Sample } from "./sample.ts";
 import { toleratedFailures } from "./tolerated_failures.ts";
 
-const leadership: readonly Metric[] = [
+const leadership: readonly Metric<ReplicaReadings>[] = [
   {
     name: "proa_has_leader",
     type: "gauge",
@@ -47,7 +47,7 @@ const leadership: readonly Metric[] = [
   },
 ];
 
-const log: readonly Metric[] = [
+const log: readonly Metric<ReplicaReadings>[] = [
   {
     name: "proa_commit_index",
     type: "gauge",
@@ -83,7 +83,7 @@ const log: readonly Metric[] = [
   },
 ];
 
-const writes: readonly Metric[] = [
+const writes: readonly Metric<ReplicaReadings>[] = [
   {
     name: "proa_proposals_pending",
     type: "gauge",
@@ -128,7 +128,7 @@ const requests: readonly Metric[] = [
   },
 ];
 
-const peers: readonly Metric[] = [
+const peers: readonly Metric<ReplicaReadings>[] = [
   {
     name: "proa_peer_active",
     type: "gauge",
@@ -228,9 +228,12 @@ const store: readonly Metric[] = [
   },
 ];
 
+/** The metrics of any Raft group. */
+export const groupMetrics = [...leadership, ...log, ...writes, ...peers];
+
 export const spaceMetrics: readonly Metric[] = [...leadership, ...log, ...writes, ...requests, ...peers, ...store];
 
-function ofFollowers(valueOf: (peer: Readings["status"]["peers"][number]) => number | null): Metric["read"] {
+function ofFollowers(valueOf: (peer: Readings["status"]["peers"][number]) => number | null): Metric<ReplicaReadings>["read"] {
   return ({ status }): readonly Sample[] =>
     status.peers.flatMap((peer) => {
       const value = valueOf(peer);

@@ -1,23 +1,26 @@
 /** Every metric of a node. docs/operating/monitoring.md has the same table, and what deploy/ names is in it: test/deploy checks both. */
-import type { Metric, Readings } from "./metric.ts";
-import { nodeMetrics } from "./node_metrics.ts";
+import type { Metric, Readings, ReplicaReadings } from "./metric.ts";
+import { fsyncDuration, nodeMetrics } from "./node_metrics.ts";
 import type { Sample } from "./sample.ts";
-import { spaceMetrics } from "./space_metrics.ts";
 import { healthMetrics } from "./health_metrics.ts";
+import { groupMetrics, spaceMetrics } from "./space_metrics.ts";
 
 /** The space of which there are all figures. */
 const space = "default";
 
 export const metrics: readonly Metric[] = [...spaceMetrics.map(inSpace), ...healthMetrics, ...nodeMetrics];
 
+/** The metrics of a replica of `proa/raft`. They have the same names and labels, so the same alerts apply. */
+export const replicaMetrics: readonly Metric<ReplicaReadings>[] = [...groupMetrics.map(inSpace), fsyncDuration];
+
 /** The values of one metric; none where this node has none. */
-export function samplesOf({ read }: Metric, readings: Readings): readonly Sample[] {
+export function samplesOf<Source>({ read }: Metric<Source>, readings: Source): readonly Sample[] {
   const found = read(readings);
   if (found === null) return [];
   return isList(found) ? found : [{ labels: {}, value: found }];
 }
 
-function inSpace(metric: Metric): Metric {
+function inSpace<Source extends ReplicaReadings & Pick<Readings, "others">>(metric: Metric<Source>): Metric<Source> {
   return {
     ...metric,
     labels: ["space", ...(metric.labels ?? [])],
@@ -28,7 +31,7 @@ function inSpace(metric: Metric): Metric {
   };
 }
 
-function othersOf({ readOther }: Metric, { others = [] }: Readings): readonly Sample[] {
+function othersOf({ readOther }: Metric<never>, { others = [] }: Pick<Readings, "others">): readonly Sample[] {
   if (readOther === undefined) return [];
   return others.flatMap((readings) => {
     const value = readOther(readings);
