@@ -10,7 +10,7 @@ import { fileURLToPath } from "node:url";
 const root = dirname(dirname(fileURLToPath(import.meta.url)));
 const out = join(root, "dist", "npm");
 /** What programs import, and whose types they need. */
-const entries = ["src/mod.js", "src/connect.js"];
+const entries = ["src/mod.js", "src/connect.js", "src/raft_library.js", "src/raft_testing.js"];
 
 if (process.argv[2] !== "prepare" || isInstalledElsewhere()) build();
 else if (existsSync(join(root, "node_modules", "bun"))) runNode(["scripts/run.mjs", "page"]);

@@ -33,7 +33,9 @@ test("each entry is compiled from a file that is there", () => {
   const sources = [bin, ...paths].map((path) =>
     path.replace(/^\.\/(dist\/npm\/)?/, "").replace(/\.(js|d\.ts)$/, ".ts"),
   );
-  expect(new Set(sources)).toEqual(new Set(["cli/node.ts", "src/mod.ts", "src/connect.ts"]));
+  expect(new Set(sources)).toEqual(
+    new Set(["cli/node.ts", "src/mod.ts", "src/connect.ts", "src/raft_library.ts", "src/raft_testing.ts"]),
+  );
   expect(sources.filter((source) => !existsSync(join(root, source)))).toEqual([]);
 });
 

@@ -8,6 +8,7 @@
  * - `model/` is the reference store: what each answer should have been, computed from the log a second time.
  * - `checks/` compares nodes with each other and with their disks (`checks/safety.ts`), judges what clients saw
  *   (`checks/linearizability.ts`), and requires that a healed majority makes progress (`checks/liveness.ts`).
+ * - `machine/` runs an application's state machine on the same network, disks and clocks: `proa/raft/testing`.
  *
  * Nothing enters a run but its seed and its {@link PlanOverrides}, so every run can be repeated.
  */

@@ -21,6 +21,7 @@ const reaches: Readonly<Record<string, Reach>> = {
   auth: { uses: ["lib", "wire"], types: [], builtins: ["node:crypto", "node:fs"] },
   kv: { uses: ["auth", "lib", "wire"], types: ["raft", "replica"], builtins: [] },
   replica: { uses: ["events", "raft", "lib"], types: ["storage", "transport"], builtins: [] },
+  machine: { uses: ["replica", "events", "raft", "lib"], types: [], builtins: [] },
   node: { uses: ["replica", "events", "raft", "wire", "kv", "lib"], types: ["auth", ...ports], builtins: [] },
   storage: { uses: ["lib"], types: ["raft"], builtins: ["node:fs", "node:path", "node:crypto", "node:worker_threads"] },
   transport: {
@@ -53,7 +54,11 @@ const reaches: Readonly<Record<string, Reach>> = {
   tls: { uses: ["http", "lib"], types: [], builtins: null },
   local: { uses: ["client", "storage", "wire", "lib", "tls"], types: ["runtime", "faults"], builtins: null },
   ui: { uses: ["lib", "http"], types: ["rest", "events"], builtins: ["node:util", "node:zlib"] },
-  sim: { uses: ["events", "node", "raft", "kv", "wire", "storage", "transport", "lib"], types: [], builtins: [] },
+  sim: {
+    uses: ["events", "machine", "replica", "node", "raft", "kv", "wire", "storage", "transport", "lib"],
+    types: [],
+    builtins: [],
+  },
 };
 
 /** Single files that may do what their folder may not. */
@@ -93,6 +98,8 @@ const exceptions: readonly { readonly from: RegExp; readonly to: RegExp; readonl
     to: /^src\/storage\/mod\.ts$/,
     because: "backups have the format that restores read",
   },
+  { from: /^src\/sim\/machine\//, to: /^node:util$/, because: "compares and prints an application's values" },
+  { from: /^src\/raft_testing\.ts$/, to: /^src\/sim\/machine\//, because: "does not load the store's simulator" },
   { from: /^cli\//, to: /^src\/(wire\/limits|node\/options)\.ts$/, because: "numbers, without what mod.ts loads" },
   { from: /^src\/runtime\//, to: /^(bun:sqlite|node:sqlite|bun:ffi)$/, because: "this is where runtimes differ" },
 ];
@@ -101,7 +108,7 @@ const exceptions: readonly { readonly from: RegExp; readonly to: RegExp; readonl
 const packages: readonly { readonly name: string; readonly in: RegExp }[] = [
   { name: "commander", in: /^cli\/parser\/command_line\.ts$/ },
   { name: "@commander-js/extra-typings", in: /^cli\/parser\/command_line\.ts$/ },
-  { name: "@msgpack/msgpack", in: /^src\/wire\/msgpack\.ts$/ },
+  { name: "@msgpack/msgpack", in: /^src\/(wire\/msgpack|machine\/codec)\.ts$/ },
   { name: "@peculiar/x509", in: /^src\/net\/tls\/issue\.ts$/ },
   { name: "reflect-metadata", in: /^src\/net\/tls\/issue\.ts$/ },
   { name: "csv-parse", in: /^cli\/import\// },

@@ -26,7 +26,9 @@ export interface Readings {
 /** The readings that do not depend on the kind of state machine. */
 export interface ReplicaReadings {
   readonly status: ReplicaStatus;
-  readonly node: Pick<NodeMetrics, "counted" | "syncs" | "peers"> & { readonly load: { readonly pendingWrites: number } };
+  readonly node: Pick<NodeMetrics, "counted" | "syncs" | "peers"> & {
+    readonly load: { readonly pendingWrites: number };
+  };
 }
 
 /** What the metrics of a space are read from, by its name. */

@@ -52,12 +52,12 @@ const transport: readonly Metric[] = [
 ];
 
 export const fsyncDuration: Metric<ReplicaReadings> = {
-    name: "proa_fsync_duration_seconds",
-    type: "histogram",
-    unit: "seconds",
-    help: "Time to commit one transaction to the log on disk, with its fsync",
-    read: ({ node }) => node.syncs,
-  };
+  name: "proa_fsync_duration_seconds",
+  type: "histogram",
+  unit: "seconds",
+  help: "Time to commit one transaction to the log on disk, with its fsync",
+  read: ({ node }) => node.syncs,
+};
 
 const disk: readonly Metric[] = [
   fsyncDuration,

@@ -233,7 +233,9 @@ export const groupMetrics = [...leadership, ...log, ...writes, ...peers];
 
 export const spaceMetrics: readonly Metric[] = [...leadership, ...log, ...writes, ...requests, ...peers, ...store];
 
-function ofFollowers(valueOf: (peer: Readings["status"]["peers"][number]) => number | null): Metric<ReplicaReadings>["read"] {
+function ofFollowers(
+  valueOf: (peer: Readings["status"]["peers"][number]) => number | null,
+): Metric<ReplicaReadings>["read"] {
   return ({ status }): readonly Sample[] =>
     status.peers.flatMap((peer) => {
       const value = valueOf(peer);

@@ -1,0 +1,72 @@
+/** The public types of `proa/raft`: an application's state machine and the outcomes of its commands. */
+
+/** Replicated state. All methods are synchronous. A new instance must always start from the same initial state. */
+export interface StateMachine<Command = unknown, Result = unknown, Query = unknown, Answer = unknown, State = unknown> {
+  /**
+   * Executes a committed command. The result and the new state must depend only on the arguments and the old state.
+   * Throw {@link RejectedError}, before changing anything, to reject the command. Any other exception stops the replica.
+   */
+  apply(command: Command, context: ApplyContext): Result;
+  /** Reads the state without changing it. An exception fails only this read. */
+  query(query: Query): Answer;
+  /** Returns the whole state, either as one value or as an iterator of parts. No command is applied during iteration. */
+  snapshot(): State;
+  /** Replaces the whole state with what {@link snapshot} returned, possibly on another replica. */
+  restore(state: State): void;
+  /** Runs on the proposing replica. Any exception keeps the command out of the log. */
+  validate?(command: Command): void;
+  /** Releases resources when the replica stops. */
+  close?(): void;
+}
+
+/** Inputs to {@link StateMachine.apply} that are equal on all replicas. */
+export interface ApplyContext {
+  /** The position of the command among all commands passed to `apply`, starting at 1. */
+  readonly sequence: number;
+  /** The proposing replica's wall clock, in milliseconds since 1970. It may go back between commands. */
+  readonly time: number;
+}
+
+/** Thrown by {@link StateMachine.apply} to reject a command. The proposer receives the message. */
+export class RejectedError extends Error {
+  override readonly name = "RejectedError";
+}
+
+/** Serializes commands, results, query responses and snapshots. The receiver of the bytes may keep them. */
+export interface Codec {
+  encode(value: unknown): Uint8Array;
+  decode(bytes: Uint8Array): unknown;
+}
+
+/**
+ * Why a command did not take effect. `invalid`: it failed validation, cannot be encoded, is too large or reuses a
+ * request id. `rejected`: `apply` rejected it. The other reasons concern this replica, and a retry is safe.
+ */
+export type NotAppliedReason = "invalid" | "rejected" | "noLeader" | "overloaded" | "stopped" | "removed";
+
+/** The three outcomes of a proposal (rule C2). */
+export type Outcome<Result = unknown> =
+  | { readonly status: "applied"; readonly result: Result; readonly sequence: number }
+  | { readonly status: "notApplied"; readonly reason: NotAppliedReason; readonly message: string }
+  | { readonly status: "unknown"; readonly message: string };
+
+export interface ProposeOptions {
+  /** Makes the caller's own retries safe on any replica: a repeated id returns the first outcome. 1 to 255 bytes. */
+  readonly requestId?: string | undefined;
+  /** Default: 5,000. */
+  readonly timeoutMs?: number;
+}
+
+export interface ReadOptions {
+  /** Default: `linearizable`. */
+  readonly consistency?: "linearizable" | "lease" | "stale";
+  /** Default: 5,000. */
+  readonly timeoutMs?: number;
+}
+
+/** A replica's current view of who leads. */
+export interface Leadership {
+  readonly leader: number | null;
+  readonly term: number;
+  readonly isLeader: boolean;
+}

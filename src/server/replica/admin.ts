@@ -1,0 +1,117 @@
+/** Leadership transfers and membership changes of a replica. A follower forwards them to the leader's service port. */
+import { exchange } from "../../client/http/exchange.ts";
+import { parseServerError } from "../../client/http/server_error.ts";
+import type { Security } from "../../client/security.ts";
+import { ProaError } from "../../lib/errors.ts";
+import { parseJson } from "../../lib/json.ts";
+import { sleep } from "../../lib/sleep.ts";
+import type { MachineNode } from "../../machine/mod.ts";
+import { parseTransfer } from "../../protocols/rest/cluster/cluster_routes.ts";
+import { parseChange } from "../../protocols/rest/cluster/members_routes.ts";
+import type { MembershipOutcome, TransferOutcome } from "../../replica/mod.ts";
+import { systemClock } from "../../runtime/system_clock.ts";
+import type { TransferResult } from "../../service/cluster/leadership.ts";
+import { checkServer, type MemberChangeResult, setsOf } from "../../service/cluster/members.ts";
+import { membershipError } from "../../service/cluster/membership_errors.ts";
+import { otherLeaderError, transferError } from "../../service/errors.ts";
+
+interface Results {
+  readonly "/v1/leader/transfer": TransferResult;
+  readonly "/v1/members": MemberChangeResult;
+}
+
+export type AdminPath = keyof Results;
+
+/** A request as the HTTP API defines it. */
+export interface AdminRequest<Path extends AdminPath = AdminPath> {
+  readonly path: Path;
+  readonly body: Uint8Array;
+  readonly deadline: number;
+  readonly mayForward: boolean;
+}
+
+/** Marks a forwarded request, which is not forwarded again (rule C4). */
+export const forwardedHeader = "x-proa-hops";
+const retryMs = 50;
+const attemptMsMax = 60_000;
+
+export class Admin {
+  constructor(
+    private readonly node: MachineNode,
+    private readonly security: Security,
+  ) {}
+
+  /** Repeats a request while it fails without effect for a transient reason. */
+  async retry<Path extends AdminPath>(path: Path, json: object, deadline: number): Promise<Results[Path]> {
+    const body = new TextEncoder().encode(JSON.stringify(json));
+    for (;;) {
+      try {
+        return (await this.run({ path, body, deadline, mayForward: true })) as Results[Path];
+      } catch (error) {
+        const isTransient = error instanceof ProaError && error.exit === 3 && this.node.closedBy === null;
+        if (!isTransient || systemClock.now() + 4 * retryMs > deadline) throw error;
+        await sleep(retryMs);
+      }
+    }
+  }
+
+  /** Makes one attempt. */
+  run(request: AdminRequest): Promise<unknown> {
+    const { leadership, servers, id } = this.node;
+    const leader = servers.find((server) => server.id === leadership.leader);
+    if (leader !== undefined && leader.id !== id && request.mayForward) return this.forward(leader.service, request);
+    return request.path === "/v1/members" ? this.changeMembers(request) : this.transfer(request);
+  }
+
+  private async forward(endpoint: string, { path, body, deadline }: AdminRequest): Promise<unknown> {
+    const ms = Math.max(1, Math.min(attemptMsMax, Math.floor(deadline - systemClock.now())));
+    const headers = { [forwardedHeader]: "1", "x-proa-timeout-ms": String(ms) };
+    const request = { method: "POST", path, headers, body: new Uint8Array(body) } as const;
+    const result = await exchange(endpoint, request, { beginWithinMs: ms, endWithinMs: ms }, this.security);
+    if (result.kind === "failed") {
+      const code = result.sent === "no" ? "NO_LEADER" : "OUTCOME_UNKNOWN";
+      throw result.refusal ?? new ProaError(code, `The leader at ${endpoint} did not respond: ${result.reason}`);
+    }
+    const { status, body: response } = result.answer;
+    if (status === 200) return parseJson(response);
+    throw parseServerError(response, status) ?? new ProaError("OUTCOME_UNKNOWN", `The leader returned HTTP ${status}`);
+  }
+
+  private async transfer({ body, deadline }: AdminRequest): Promise<TransferResult> {
+    const { node } = this;
+    const to = parseTransfer(body).to ?? null;
+    const { term, isLeader } = node.leadership;
+    const unchanged = { from: node.id, to: node.id, term_before: term, term, elapsed_ms: 0 };
+    if (isLeader && to === node.id) return unchanged;
+    const startedAt = systemClock.now();
+    const outcome = await before<TransferOutcome>(deadline, (done) => node.transferLeader(to, done));
+    if (outcome.kind !== "transferred") throw transferError(outcome, node, to);
+    if (to !== null && outcome.leader !== to) throw otherLeaderError(outcome.leader, to);
+    return {
+      ...unchanged,
+      to: outcome.leader,
+      term: outcome.term,
+      elapsed_ms: Math.round(systemClock.now() - startedAt),
+    };
+  }
+
+  private async changeMembers({ body, deadline }: AdminRequest): Promise<MemberChangeResult> {
+    const change = parseChange(body);
+    if (change.request.kind === "add") checkServer(change.request.server);
+    const outcome = await before<MembershipOutcome>(deadline, (done) => this.node.changeMembership(change, done));
+    if (outcome.kind !== "changed" && outcome.kind !== "planned") throw membershipError(outcome, this.node);
+    return { changed: outcome.kind === "changed", before: setsOf(outcome.before), after: setsOf(outcome.after) };
+  }
+}
+
+function before<T>(deadline: number, start: (done: (outcome: T) => void) => void): Promise<T> {
+  return new Promise((resolve, reject) => {
+    const cancel = systemClock.at(deadline, () => {
+      reject(new ProaError("OUTCOME_UNKNOWN", "The change was not confirmed in time", { hint: "proa cluster status" }));
+    });
+    start((outcome) => {
+      cancel();
+      resolve(outcome);
+    });
+  });
+}

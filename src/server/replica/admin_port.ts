@@ -1,0 +1,127 @@
+/** The service port of a replica: the part of the HTTP API that does not concern keys. It never serves application data. */
+import { ProaError } from "../../lib/errors.ts";
+import type { MachineNode } from "../../machine/mod.ts";
+import { ServerResponse } from "../../net/http/response.ts";
+import type { ServeOptions, ServerRequest } from "../../net/http/types.ts";
+import { timeoutOf } from "../../protocols/rest/request/exchange.ts";
+import { statusOf } from "../../protocols/rest/request/http_errors.ts";
+import { systemClock } from "../../runtime/system_clock.ts";
+import { Admission } from "../../service/access/origin_check.ts";
+import { checkClient, type ServiceTls, tlsHeader } from "../../service/access/tls.ts";
+import { statusJson } from "../../service/cluster/status_json.ts";
+import { otherEndpoints } from "../../service/errors.ts";
+import { defaultServiceLimits as limits } from "../../service/limits.ts";
+import { contentTypes, expose } from "../../service/metrics/exposition.ts";
+import { replicaMetrics } from "../../service/metrics/table.ts";
+import { BodyReceiver } from "../../service/request_bodies.ts";
+import { type Admin, forwardedHeader } from "./admin.ts";
+
+export interface AdminPortOptions {
+  readonly node: MachineNode;
+  readonly admin: Admin;
+  readonly hostname: string;
+  readonly port: number;
+  readonly allowedHosts: readonly string[];
+  readonly tls: ServiceTls | null;
+}
+
+/** Leaves the process's file descriptors to the application. */
+const connectionsMax = 128;
+
+export class AdminPort {
+  private readonly origins: Admission;
+  private readonly bodies = new BodyReceiver(systemClock, limits);
+
+  constructor(private readonly options: AdminPortOptions) {
+    this.origins = new Admission({ ...options, servers: () => options.node.servers });
+  }
+
+  get serveOptions(): ServeOptions {
+    const { hostname, port, tls } = this.options;
+    const ignore = (): void => undefined;
+    return {
+      hostname,
+      port,
+      listen: tls?.listen,
+      fetch: (request) => this.route(request).catch((error: unknown) => this.failure(error)),
+      webSocket: { messageBytesMax: 0, open: () => ({ message: ignore, close: ignore }) }, // no route upgrades
+      connectionLimit: {
+        connectionsMax: () => connectionsMax,
+        idleMsMin: 1000,
+        refuse: () => this.failure(new ProaError("OVERLOADED", "The service port has too many connections")),
+        closedIdle: ignore,
+      },
+    };
+  }
+
+  private async route(request: ServerRequest): Promise<ServerResponse> {
+    const { node, admin, tls } = this.options;
+    const { method, headers } = request;
+    const path = URL.parse(request.url)?.pathname ?? "";
+    this.origins.check(headers);
+    if (tls !== null) checkClient(request.client, path, tls);
+    if (method === "POST" && (path === "/v1/members" || path === "/v1/leader/transfer")) {
+      const deadline = systemClock.now() + timeoutOf(headers, limits);
+      const wanted = { action: "read the request", what: "the body", bytesMax: limits.jsonBytesMax, deadline };
+      const body = await this.bodies.receive(request, wanted);
+      return this.json(200, await admin.run({ path, body, deadline, mayForward: !headers.has(forwardedHeader) }));
+    }
+    switch (method === "GET" || method === "HEAD" ? path : "") {
+      case "/livez":
+        return this.json(200, { ok: true });
+      case "/readyz":
+        return this.readiness();
+      case "/api/status":
+      case "/v1/status":
+        return this.json(200, statusJson(node.status()));
+      case "/v1/members": {
+        const { leader, members, servers, removed } = node.status();
+        if (removed) throw new ProaError("REMOVED", "This replica was removed from the cluster");
+        return this.json(200, { leader, ...members, servers });
+      }
+      case "/metrics":
+        return this.respond(200, this.metrics(), { "content-type": contentTypes.prometheus });
+      default:
+        throw new ProaError("INVALID_REQUEST", "This node is a proa/raft replica, not a key-value store", {
+          hint: "it serves status, health, metrics, members and leader transfer",
+        });
+    }
+  }
+
+  private readiness(): ServerResponse {
+    const { node } = this.options;
+    const { closedBy } = node;
+    if (closedBy === null && node.group.ready) return this.json(200, { ok: true });
+    const reasons = [closedBy === null ? "no leader is ready" : `the replica was ${closedBy}`];
+    return this.json(503, { ok: false, reasons, ...(closedBy === "removed" && { elsewhere: otherEndpoints(node) }) });
+  }
+
+  private metrics(): string {
+    const { node } = this.options;
+    const { metrics: counted, pendingWrites } = node.group;
+    const readings = {
+      status: node.status(),
+      node: { counted, load: { pendingWrites }, syncs: node.syncs, peers: node.peers },
+    };
+    return expose(replicaMetrics, readings, "prometheus");
+  }
+
+  private failure(error: unknown): ServerResponse {
+    if (!(error instanceof ProaError)) throw error; // the server reports it and responds with status 500
+    return this.json(statusOf(error), error, error.exit === 3 ? { "retry-after": "1" } : {});
+  }
+
+  private json(status: number, value: unknown, headers: Record<string, string> = {}): ServerResponse {
+    return this.respond(status, `${JSON.stringify(value)}\n`, { "content-type": "application/json", ...headers });
+  }
+
+  private respond(status: number, body: string, headers: Record<string, string>): ServerResponse {
+    const { node, tls } = this.options;
+    const { term, leader } = node.leadership;
+    const view = { "x-proa-node": String(node.id), "x-proa-term": String(term), "x-proa-leader": String(leader ?? "") };
+    return new ServerResponse(body, {
+      status,
+      headers: { ...view, ...(tls !== null && { [tlsHeader]: "yes" }), ...headers },
+    });
+  }
+}

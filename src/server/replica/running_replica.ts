@@ -1,0 +1,115 @@
+/** The promise-based handle of a replica, over the callbacks of its node. */
+import type { Disposals } from "../../lib/disposals.ts";
+import { ProaError } from "../../lib/errors.ts";
+import { sleep } from "../../lib/sleep.ts";
+import { parseServers } from "../../local/server_list.ts";
+import type { Leadership, MachineNode, Outcome, ProposeOptions, ReadOptions } from "../../machine/mod.ts";
+import type { ReplicaStatus } from "../../replica/mod.ts";
+import { addressesOf } from "../addresses.ts";
+import type { Admin } from "./admin.ts";
+import type { AdminOptions, Members, Replica } from "./types.ts";
+
+/** How long a stopping replica waits for its pending requests. */
+const drainMs = 1000;
+
+export class RunningReplica implements Replica {
+  readonly id: number;
+  private readonly listeners = new Set<(leadership: Leadership) => void>();
+  private readonly ended = Promise.withResolvers<undefined>();
+  readonly closed: Promise<void> = this.ended.promise;
+  private announced: Leadership;
+  private stopping: Promise<void> | null = null;
+  private failure: { readonly error: unknown } | null = null;
+
+  constructor(
+    private readonly node: MachineNode,
+    private readonly admin: Admin,
+    private readonly resources: Disposals,
+    readonly service: string,
+  ) {
+    this.id = node.id;
+    this.announced = node.leadership;
+  }
+
+  get leadership(): Leadership {
+    return this.node.leadership;
+  }
+
+  propose(command: unknown, options: ProposeOptions = {}): Promise<Outcome> {
+    return new Promise((resolve) => this.node.propose(command, options, resolve));
+  }
+
+  read(query?: unknown, options: ReadOptions = {}): Promise<unknown> {
+    return new Promise((resolve, reject) => this.node.read({ query, resolve, reject }, options));
+  }
+
+  onLeadershipChange(listener: (leadership: Leadership) => void): () => void {
+    // Listeners run outside the driver's turn, so they may call the replica and cannot corrupt it by throwing.
+    const deferred = (leadership: Leadership): void => {
+      queueMicrotask(() => {
+        if (this.listeners.has(deferred)) listener(leadership);
+      });
+    };
+    this.listeners.add(deferred);
+    deferred(this.announced);
+    return () => void this.listeners.delete(deferred);
+  }
+
+  /** Notifies the listeners if the leader or the term has changed. */
+  announce(): void {
+    const { leadership, announced } = this;
+    if (leadership.leader === announced.leader && leadership.term === announced.term) return;
+    this.announced = leadership;
+    for (const listener of this.listeners) listener(leadership);
+  }
+
+  status(): ReplicaStatus {
+    return structuredClone(this.node.status());
+  }
+
+  async transferLeadership(to?: number, options: AdminOptions = {}): Promise<number> {
+    return (await this.admin.retry("/v1/leader/transfer", { to }, this.node.deadlineOf(options))).to;
+  }
+
+  async addLearner(server: string, options: AdminOptions = {}): Promise<Members> {
+    const [address, ...others] = parseServers(server);
+    if (address === undefined || others.length > 0) throw new ProaError("USAGE", "addLearner takes exactly one server");
+    return this.change({ add: addressesOf(address) }, options);
+  }
+
+  promote(id: number, options: AdminOptions = {}): Promise<Members> {
+    return this.change({ promote: id }, options);
+  }
+
+  remove(id: number, options: AdminOptions = {}): Promise<Members> {
+    return this.change({ remove: id }, options);
+  }
+
+  stop(): Promise<void> {
+    return (this.stopping ??= this.shutDown());
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.stop();
+  }
+
+  /** Releases the resources of a node that has stopped with `error`, then rejects {@link closed}. */
+  fail(error: unknown): void {
+    this.failure ??= { error };
+    void this.stop();
+  }
+
+  private async change(body: object, options: AdminOptions): Promise<Members> {
+    return structuredClone((await this.admin.retry("/v1/members", body, this.node.deadlineOf(options))).after);
+  }
+
+  private async shutDown(): Promise<void> {
+    const { node } = this;
+    for (const end = performance.now() + drainMs; !node.isIdle && performance.now() < end;) await sleep(5);
+    if (node.leadership.isLeader && node.status().peers.some(({ active }) => active))
+      await new Promise((resolve) => node.transferLeader(null, resolve));
+    await this.resources.disposeAsync().catch((error: unknown) => (this.failure ??= { error }));
+    if (this.failure === null) this.ended.resolve(undefined);
+    else this.ended.reject(this.failure.error);
+  }
+}

@@ -1,0 +1,133 @@
+/** Starts a replica of an application's state machine on the storage, transports and TLS of a store node. */
+import { randomBytes } from "node:crypto";
+import { plainHttp } from "../../client/security.ts";
+import { Disposals } from "../../lib/disposals.ts";
+import { ProaError } from "../../lib/errors.ts";
+import { silentLogger } from "../../lib/logger.ts";
+import { seededRandom } from "../../lib/random.ts";
+import { listenAt } from "../../local/listen_address.ts";
+import { formatHostPort } from "../../local/server_list.ts";
+import { createMachine, MachineNode, messagePack, type StateMachine } from "../../machine/mod.ts";
+import type { Clock } from "../../replica/mod.ts";
+import { currentRuntime } from "../../runtime/current.ts";
+import { systemClock, timeOfDay } from "../../runtime/system_clock.ts";
+import { GroupCommitStorage, openDataDirectory } from "../../storage/mod.ts";
+import { isLoopback, readClusterKey } from "../../transport/mod.ts";
+import { notListed, parseAddress } from "../addresses.ts";
+import { settingsOf } from "../library_options.ts";
+import { clusterIdOf, newTransport, nodeConfigOf } from "../new_node.ts";
+import type { NodeSettings } from "../settings.ts";
+import { refuseOtherMembers, warnOfOpenDoor } from "../start_checks.ts";
+import { Admin } from "./admin.ts";
+import { AdminPort } from "./admin_port.ts";
+import { findCluster } from "./join.ts";
+import { RunningReplica } from "./running_replica.ts";
+import type { Replica, ReplicaOptions } from "./types.ts";
+
+/** Resolves once the ports are open; requests then wait for a leader. If the start fails, nothing is left running. */
+export function startReplica<Command, Result, Query, Answer, State>(
+  options: ReplicaOptions<StateMachine<Command, Result, Query, Answer, State>>,
+): Promise<Replica<Command, Result, Query, Answer>>;
+export async function startReplica(options: ReplicaOptions): Promise<Replica> {
+  const { id, logger = silentLogger, codec = messagePack, join = [] } = options;
+  const runtime = await currentRuntime();
+  const given = await replicaSettingsOf(options);
+  const { data, cluster, tls = null, allowedHosts = [] } = given;
+  const self = given.servers.find((server) => server.id === id);
+  if (self === undefined) throw notListed(id, given.servers);
+  const secure = tls === null ? null : (await import("../secure_node.ts")).secureNode(tls, logger);
+  const security = secure?.service.security ?? plainHttp;
+  const settings = join.length === 0 ? given : { ...given, join: await findCluster(join, given, security) };
+
+  await using resources = new Disposals();
+  const expected = { clusterId: clusterIdOf(settings), cluster, nodeId: id };
+  const { identity, storage: log, snapshots } = openDataDirectory({ runtime, directory: data, expected });
+  const storage = new GroupCommitStorage(log, data);
+  resources.defer(() => storage.close());
+  const machine = createMachine(options.machine);
+  resources.defer(() => machine.close?.());
+
+  const key = options.clusterKeyFile === undefined ? null : readClusterKey(options.clusterKeyFile);
+  const address = listenAt(self.replicate, settings.listen?.replicate ?? null);
+  const peerOptions = { clusterId: identity.clusterId, listen: () => address, key, tls: secure?.peers ?? null };
+  const transport = newTransport(settings, peerOptions, { runtime, logger });
+  resources.defer(() => transport.close());
+  const isOpen = key === null && secure === null;
+  if (isOpen) warnOfOpenDoor(address, logger);
+
+  const failed = Promise.withResolvers<unknown>();
+  const clock = guardedClock((error) => {
+    logger.log("error", "replica failed", { reason: String(error) });
+    failed.resolve(error);
+    node.stop();
+  });
+  const config = nodeConfigOf(settings, { identity, key, acceptsStrangers: () => isOpen && !isLoopback(address.host) });
+  const random = seededRandom(randomBytes(4).readUInt32BE());
+  const node = new MachineNode(config, {
+    machine,
+    codec,
+    storage,
+    snapshots,
+    transport,
+    clock,
+    timeOfDay,
+    random,
+    logger,
+  });
+  resources.defer(() => node.stop());
+  if (join.length === 0) refuseOtherMembers({ inspect: () => node.group.raft.view }, settings);
+  const updatePeers = (): void => {
+    const others = node.servers.filter((server) => server.id !== id);
+    transport.setPeers(others.map((server) => ({ id: server.id, ...parseAddress(server).replicate })));
+  };
+  updatePeers();
+  node.listeners.add(updatePeers);
+  await transport.listen();
+
+  const admin = new Admin(node, security);
+  const { host: hostname, port } = listenAt(self.service, settings.listen?.service ?? null);
+  const adminPort = new AdminPort({ node, admin, hostname, port, allowedHosts, tls: secure?.service ?? null });
+  const server = runtime.serve(adminPort.serveOptions);
+  resources.defer(() => server.stop());
+  await server.bound;
+
+  const replica = new RunningReplica(node, admin, resources.move(), formatHostPort(self.service));
+  node.listeners.add(() => replica.announce());
+  void failed.promise.then((error) => replica.fail(error));
+  return replica;
+}
+
+async function replicaSettingsOf(options: ReplicaOptions): Promise<NodeSettings> {
+  const { cluster = "replica", snapshotEntries = 10_000 } = options;
+  if (!Number.isInteger(snapshotEntries) || snapshotEntries < 1)
+    throw new ProaError("USAGE", "Cannot start the replica: snapshotEntries must be a positive integer");
+  if (options.tls !== undefined && options.transport === "udp")
+    throw new ProaError("USAGE", "Cannot start the replica: TLS requires the TCP transport", {
+      hint: "with UDP, use clusterKeyFile",
+    });
+  const settings = await settingsOf({ ...options, cluster });
+  const limits = {
+    ...settings.limits,
+    snapshotEntries,
+    snapshotSizeBytes: 16 * 1024 * 1024, // an application replays its log more slowly than the store
+    trailingEntries: Math.ceil(snapshotEntries / 10),
+    commitNewsMs: 0, // a follower's proposal completes only when the follower learns of the commit
+  };
+  return { ...settings, limits };
+}
+
+/** Every turn of the driver, and so every call of `apply`, runs in a callback of this clock. */
+function guardedClock(onError: (error: unknown) => void): Clock {
+  const guard = (callback: () => void) => (): void => {
+    try {
+      callback();
+    } catch (error) {
+      onError(error);
+    }
+  };
+  return {
+    now: systemClock.now,
+    at: (deadline, callback) => systemClock.at(deadline, guard(callback)),
+    defer: (callback) => systemClock.defer(guard(callback)),
+  };
+}

@@ -1,0 +1,216 @@
+/**
+ * Compares every instance of an application's state machine with a reference instance, after each command. The
+ * reference and a twin never restore a snapshot, which separates nondeterminism from an incomplete snapshot.
+ */
+import { inspect, isDeepStrictEqual } from "node:util";
+import {
+  type ApplyContext,
+  type Codec,
+  createMachine,
+  isIterator,
+  messagePack,
+  RejectedError,
+  type StateMachine,
+} from "../../machine/mod.ts";
+import { type FailureKind, type SimulateOptions, SimulationError, type SimulationRandom } from "./types.ts";
+
+/** What is visible of an instance after a command. All values are copies. */
+interface Observation {
+  readonly outcome: { readonly result: unknown } | { readonly rejected: string };
+  readonly state: unknown;
+  readonly answers: readonly unknown[];
+}
+
+interface Step {
+  readonly command: unknown;
+  readonly context: ApplyContext;
+  readonly queries: readonly unknown[];
+}
+
+const queriesPerStep = 2;
+
+export class Checker {
+  readonly codec: Codec;
+  readonly steps: Step[] = [];
+  /** The reference's observation for each step. */
+  readonly expected: Observation[] = [];
+  /** The first failure. It is kept here because the driver wraps exceptions of `apply`. */
+  failure: SimulationError | null = null;
+  restores = 0;
+  private references: readonly [StateMachine, StateMachine] | null = null;
+  /** The clocks and random sources that `apply` has called. */
+  private readonly ambientCalls = new Set<string>();
+  private isInApply = false;
+
+  constructor(
+    private readonly options: SimulateOptions,
+    private readonly seed: number,
+    private readonly random: SimulationRandom,
+  ) {
+    this.codec = options.codec ?? messagePack;
+  }
+
+  /** Creates the state machine of a replica. */
+  newMachine(): StateMachine {
+    const machine = createMachine(this.options.machine);
+    let restoredAt: "never" | "now" | number = "never";
+    return {
+      apply: (command, context) => {
+        if (restoredAt === "now") restoredAt = context.sequence - 1;
+        const step = this.steps[context.sequence - 1] ?? this.extend(command, context);
+        if (!isDeepStrictEqual([command, context], [step.command, step.context]))
+          this.fail("replication", `replicas disagree on command ${context.sequence}`);
+        const { outcome } = this.compare(machine, step, restoredAt === "never" ? null : restoredAt);
+        if ("rejected" in outcome) throw new RejectedError(outcome.rejected);
+        return outcome.result;
+      },
+      query: (query) => machine.query(query),
+      snapshot: () => machine.snapshot(),
+      restore: (state) => {
+        this.restores++;
+        restoredAt = "now";
+        this.guard("snapshot", "restore", () => machine.restore(state));
+      },
+      validate: (command) => machine.validate?.(command),
+      close: () => machine.close?.(),
+    };
+  }
+
+  onAmbientCall(name: string): void {
+    if (this.isInApply) this.ambientCalls.add(name);
+  }
+
+  fail(kind: FailureKind, reason: string, cause?: unknown): never {
+    const commands = this.steps.map(({ command }) => command);
+    this.failure ??= new SimulationError(reason, { kind, seed: this.seed, commands, cause });
+    throw this.failure;
+  }
+
+  close(): void {
+    for (const machine of this.references ?? []) machine.close?.();
+  }
+
+  /** Applies a newly committed command to the reference and its twin. */
+  private extend(command: unknown, context: ApplyContext): Step {
+    const { machine, query } = this.options;
+    const [reference, twin] = (this.references ??= [createMachine(machine), createMachine(machine)]);
+    const queries =
+      query === undefined ? [undefined] : Array.from({ length: queriesPerStep }, () => query(this.random));
+    const step = { command, context, queries };
+    this.steps.push(step);
+    const before = this.expected.at(-1)?.state ?? this.stateOf(reference);
+    const observed = this.observe(reference, step, "exception");
+    this.expected.push(observed);
+    if (!isDeepStrictEqual(observed.state, this.stateOf(reference)))
+      this.fail("mutation", `two snapshots differ although only the queries ${show(queries)} ran between them`);
+    if ("rejected" in observed.outcome && !isDeepStrictEqual(before, observed.state))
+      this.fail(
+        "mutation",
+        `${nameOf(step)} was rejected but changed the ${difference("state", before, observed.state)}`,
+      );
+    this.compare(twin, step, null);
+    return step;
+  }
+
+  private compare(machine: StateMachine, step: Step, restoredAt: number | null): Observation {
+    const kind = restoredAt === null ? "nondeterministic" : "snapshot";
+    const observed = this.observe(machine, step, kind);
+    const expected = this.expected[step.context.sequence - 1];
+    const pairs: (readonly [string, unknown, unknown])[] = [
+      ["outcome", expected?.outcome, observed.outcome],
+      ["state", expected?.state, observed.state],
+      ...step.queries.map(
+        (query, at) => [`query(${show(query)})`, expected?.answers[at], observed.answers[at]] as const,
+      ),
+    ];
+    const differing = pairs.find(([, left, right]) => !isDeepStrictEqual(left, right));
+    if (differing !== undefined) {
+      const who = restoredAt === null ? "two replicas differ" : `a replica restored at command ${restoredAt} differs`;
+      const calls = this.ambientCalls.size === 0 ? "" : `; apply called ${[...this.ambientCalls].join(", ")}`;
+      this.fail(
+        calls === "" ? kind : "nondeterministic",
+        `${who} after ${nameOf(step)} in ${difference(...differing)}${calls}`,
+      );
+    }
+    this.checkInvariant(machine, step, restoredAt === null ? "invariant" : "snapshot");
+    return observed;
+  }
+
+  private observe(machine: StateMachine, step: Step, kind: FailureKind): Observation {
+    const outcome = this.guard(kind, step, () => {
+      this.isInApply = true;
+      try {
+        return { result: this.copy(machine.apply(this.copy(step.command), step.context)) };
+      } catch (error) {
+        if (error instanceof RejectedError) return { rejected: error.message };
+        throw error;
+      } finally {
+        this.isInApply = false;
+      }
+    });
+    const state = this.stateOf(machine);
+    return { outcome, state, answers: step.queries.map((query) => this.answer(machine, query)) };
+  }
+
+  /** A query may throw, but then it must throw on all replicas. */
+  private answer(machine: StateMachine, query: unknown): unknown {
+    try {
+      return this.copy(machine.query(query));
+    } catch (error) {
+      return { threw: String(error) };
+    }
+  }
+
+  private checkInvariant(machine: StateMachine, step: Step, kind: FailureKind): void {
+    try {
+      const verdict = this.options.invariant?.(machine);
+      if (verdict instanceof Promise) throw new TypeError("it must be synchronous");
+      if (verdict === false) throw new Error("it returned false");
+    } catch (error) {
+      this.fail(
+        kind,
+        `the invariant failed after ${nameOf(step)}: ${error instanceof Error ? error.message : String(error)}`,
+        error,
+      );
+    }
+  }
+
+  private stateOf(machine: StateMachine): unknown {
+    return this.guard("exception", "snapshot", () => {
+      const state = machine.snapshot();
+      return isIterator(state) ? Array.from(state, (part) => this.copy(part)) : this.copy(state);
+    });
+  }
+
+  private guard<T>(kind: FailureKind, what: string | Step, body: () => T): T {
+    try {
+      return body();
+    } catch (error) {
+      return this.fail(kind, `${typeof what === "string" ? what : nameOf(what)} threw ${String(error)}`, error);
+    }
+  }
+
+  private copy(value: unknown): unknown {
+    return value === undefined ? value : this.codec.decode(this.codec.encode(value));
+  }
+}
+
+function nameOf({ command, context }: Step): string {
+  return `command ${context.sequence} ${show(command)}`;
+}
+
+/** A value on one line of bounded length. */
+export function show(value: unknown): string {
+  return inspect(value, { depth: 4, breakLength: Infinity, compact: true }).slice(0, 300);
+}
+
+/** Names the first field in which two values differ. */
+function difference(path: string, left: unknown, right: unknown): string {
+  if (typeof left === "object" && typeof right === "object" && left !== null && right !== null) {
+    for (const [key, value] of Object.entries(left)) {
+      const other: unknown = Reflect.get(right, key);
+      if (key in right && !isDeepStrictEqual(value, other)) return difference(`${path}.${key}`, value, other);
+    }
+  }
+  return `${path}: ${show(left)} versus ${show(right)}`;
+}

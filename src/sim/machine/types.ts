@@ -1,0 +1,76 @@
+/** The public types of `proa/raft/testing`. */
+import type { Codec, StateMachine } from "../../machine/mod.ts";
+
+/** Seeded random numbers for generating commands and queries. */
+export interface SimulationRandom {
+  /** A number in [0, 1). */
+  next(): number;
+  /** An integer from `min` to `max`, inclusive. */
+  integer(min: number, max: number): number;
+  pick<const T>(values: readonly T[]): T;
+}
+
+export interface SimulateOptions<Machine extends StateMachine = StateMachine> {
+  /** Creates an independent state machine in its initial state. */
+  readonly machine: () => Machine;
+  readonly command: (random: SimulationRandom) => Parameters<Machine["apply"]>[0];
+  /** Generates queries, whose responses must be equal on all replicas. Without it, `query` gets `undefined`. */
+  readonly query?: (random: SimulationRandom) => Parameters<Machine["query"]>[0];
+  /** Runs after each command on each replica. It fails by throwing or by returning false. */
+  invariant?(machine: Machine): unknown;
+  /** Runs the seeds from 1 to this number. Default: 20. */
+  readonly seeds?: number;
+  /** Runs only this seed, to replay a failure. */
+  readonly seed?: number;
+  /** The number of replicas. Default: 3. */
+  readonly replicas?: number;
+  /** The number of commands per seed. Default: 100. */
+  readonly commands?: number;
+  readonly codec?: Codec;
+  /** Receives a line for every message, fault and command. */
+  readonly trace?: (line: string) => void;
+}
+
+/** Totals over all seeds. */
+export interface SimulationReport {
+  seeds: number;
+  /** Commands that were applied, rejected by `apply`, and refused before they entered the log. */
+  applied: number;
+  rejected: number;
+  invalid: number;
+  reads: number;
+  crashes: number;
+  /** Snapshots that were restored, at a restart or from the leader. */
+  restores: number;
+}
+
+/**
+ * - `nondeterministic`: instances that applied the same commands differ.
+ * - `snapshot`: an instance differs after `restore`.
+ * - `invariant`: the application's invariant failed.
+ * - `mutation`: a query or a rejected command changed the state.
+ * - `exception`: the state machine, the codec or a generator threw.
+ * - `replication`: proa broke one of its own guarantees.
+ */
+export type FailureKind = "nondeterministic" | "snapshot" | "invariant" | "mutation" | "exception" | "replication";
+
+export class SimulationError extends Error {
+  override readonly name = "SimulationError";
+  readonly kind: FailureKind;
+  readonly seed: number;
+  /** The commands that were committed up to the failure, in order. */
+  readonly commands: readonly unknown[];
+
+  constructor(
+    reason: string,
+    { kind, seed, commands, cause }: Pick<SimulationError, "kind" | "seed" | "commands" | "cause">,
+  ) {
+    super(
+      `Seed ${seed} failed (${kind}): ${reason}\nReplay it with the option { seed: ${seed} }`,
+      cause === undefined ? {} : { cause },
+    );
+    this.kind = kind;
+    this.seed = seed;
+    this.commands = commands;
+  }
+}

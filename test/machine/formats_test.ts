@@ -1,0 +1,78 @@
+/** The stored formats of `proa/raft`: the default codec, log entries and snapshots. */
+import { expect, test } from "bun:test";
+import { Buffer } from "node:buffer";
+import { encodeBatch } from "../../src/machine/batch.ts";
+import { MachineAdapter } from "../../src/machine/machine_adapter.ts";
+import { Sessions } from "../../src/machine/sessions.ts";
+import { messagePack } from "../../src/raft_library.ts";
+import { Journal } from "./journal.ts";
+
+/** Written by the first release of `proa/raft`. Later builds must keep reading both. */
+const payloadSample = Buffer.from("gAAAAAAAAAAHAAAAAAAAAAEAAAAAAAAAAQAAAAAAAAABAAAACQJpZAAAAAKhYQ==", "base64");
+const snapshotSample = Buffer.from(
+  "gAAAAG6Ep2JhdGNoZXORg6lkaXJlY3RvcnkHpGJvb3QBpm51bWJlcgGocmVxdWVzdHORhKJpZKJpZKtmaW5nZXJwcmludM7McM6ZqHNlcXVlbmNlAaZyZXN1bHTEAQGoc2VxdWVuY2UBqGlzU3RyZWFtwwAAAAKhYQ==",
+  "base64",
+);
+
+function apply(adapter: MachineAdapter, payload: Uint8Array): boolean {
+  return adapter.apply({ kind: "commands", index: adapter.appliedIndex + 1, term: 1, payload, checksum: 0 });
+}
+
+function payloadOf(boot: number, number: number, line: string, id = ""): Uint8Array {
+  const command = { requestId: Buffer.from(id), bytes: messagePack.encode(line) };
+  return Uint8Array.of(0x80, ...encodeBatch({ directory: 7, boot, number, time: 1 }, [command]));
+}
+
+test("the default codec keeps collections, big integers, dates, bytes and any key", () => {
+  const value = {
+    map: new Map([[1, new Set([2n ** 70n])]]),
+    date: new Date(5),
+    bytes: Uint8Array.of(1),
+    text: "\ufeffé",
+  };
+  expect(messagePack.decode(messagePack.encode(value))).toEqual(value);
+  const json = '{"__proto__":{"a":1}}';
+  expect(JSON.stringify(messagePack.decode(messagePack.encode(JSON.parse(json))))).toBe(json);
+  expect(() => messagePack.encode({ pattern: /a/ })).toThrow("RegExp");
+});
+
+test("duplicates, batches after a gap and batches of an earlier boot are skipped", () => {
+  const journal = new Journal();
+  const adapter = new MachineAdapter(journal, messagePack);
+  const later = [payloadOf(1, 3, "gap"), payloadOf(1, 2, "b"), payloadOf(2, 1, "c"), payloadOf(1, 3, "old")];
+  for (const payload of [payloadSample, payloadSample, ...later]) apply(adapter, payload);
+  expect(journal.lines).toEqual(["a", "b", "c"]);
+});
+
+test("a snapshot restores byte by byte, with its request ids", () => {
+  const journal = new Journal();
+  const adapter = new MachineAdapter(journal, messagePack);
+  const sink = adapter.restore(1);
+  for (const byte of snapshotSample.subarray(0, -1)) sink.push(Uint8Array.of(byte));
+  expect(() => sink.finish()).toThrow("truncated");
+  sink.push(snapshotSample.subarray(-1));
+  sink.finish();
+  for (const payload of [payloadOf(1, 2, "a", "id"), payloadOf(1, 3, "b")]) apply(adapter, payload);
+  expect(journal.lines).toEqual(["a", "b"]);
+  expect(() => adapter.restore(9).push(Uint8Array.of(17))).toThrow("unknown format");
+});
+
+test("no command is applied while a snapshot iterates over the state", () => {
+  const adapter = new MachineAdapter(new Journal(), messagePack);
+  const source = adapter.snapshot();
+  expect(apply(adapter, payloadSample)).toBe(false);
+  while (source.next(3) !== null);
+  expect(apply(adapter, payloadSample)).toBe(true);
+});
+
+test("the oldest request ids are forgotten beyond 100,000 ids or 32 MiB of results", () => {
+  for (const [count, result] of [
+    [100_000, ""],
+    [32, new Uint8Array(1024 * 1024)],
+  ] as const) {
+    const sessions = new Sessions();
+    for (let sequence = 0; sequence <= count; sequence++)
+      sessions.remember({ id: String(sequence), fingerprint: 0, sequence, result });
+    expect([sessions.find("0"), sessions.find("1")?.sequence]).toEqual([undefined, 1]);
+  }
+});

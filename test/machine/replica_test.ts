@@ -1,0 +1,150 @@
+/** Replicas of `proa/raft` in this process, on real sockets and disks. */
+import { expect, test } from "bun:test";
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { startNode } from "../../src/mod.ts";
+import { type Leadership, type Replica, type ReplicaOptions, startReplica } from "../../src/raft_library.ts";
+import { freePort } from "../helpers/free_port.ts";
+import { inTempDirectory } from "../helpers/temp_directory.ts";
+import { until } from "../helpers/until.ts";
+import { localNode, TestAuthority } from "../tls/certificates.ts";
+import { Journal } from "./journal.ts";
+
+type Start = (id: number, options?: Partial<ReplicaOptions>) => Promise<Replica>;
+const patient = { timeoutMs: 30_000 };
+
+/** `list` has one more server than the cluster, for a replica that joins. */
+async function withReplicas(
+  count: number,
+  body: (start: Start, list: string[], directory: string) => Promise<void>,
+): Promise<void> {
+  const list: string[] = [];
+  for (let id = 1; id <= count + 1; id++)
+    list.push(`${id},127.0.0.1:${await freePort()},127.0.0.1:${await freePort()}`);
+  const servers = list.slice(0, count).join(";");
+  await inTempDirectory(async (directory) => {
+    const started: Replica[] = [];
+    const start: Start = async (id, options) => {
+      const replica = await startReplica({
+        id,
+        servers,
+        data: join(directory, String(id)),
+        machine: () => new Journal(),
+        snapshotEntries: 5,
+        ...options,
+      });
+      started.push(replica);
+      return replica;
+    };
+    try {
+      await body(start, list, directory);
+    } finally {
+      await Promise.all(started.map((replica) => replica.stop()));
+    }
+  });
+}
+
+async function nodeCertificate(directory: string): Promise<{ ca: string; cert: string; key: string }> {
+  const material = await (await TestAuthority.make()).issue("node", localNode);
+  const files = { ca: join(directory, "ca"), cert: join(directory, "cert"), key: join(directory, "key") };
+  for (const name of ["ca", "cert", "key"] as const) writeFileSync(files[name], material[name], { mode: 0o600 });
+  return files;
+}
+
+const errorOf = (promise: Promise<unknown>): Promise<string> => promise.then(() => "no error", String);
+
+for (const kind of ["tcp", "udp", "tls"] as const) {
+  test(
+    `followers propose, read, transfer and change members over ${kind}`,
+    () =>
+      withReplicas(3, async (start, list, directory) => {
+        const options = kind === "tls" ? { tls: await nodeCertificate(directory) } : { transport: kind };
+        const [one, two, three] = await Promise.all([start(1, options), start(2, options), start(3, options)]);
+        const views: Leadership[] = [];
+        three.onLeadershipChange((view) => views.push(view));
+        expect(await two.transferLeadership(1, patient)).toBe(1);
+        const lines = [...Array.from({ length: 200 }, (_, at) => `line ${at}`), "x".repeat(1_000_000)];
+        const transfer = two.transferLeadership(3, patient);
+        await Promise.all(lines.map((line) => two.propose(line, patient)));
+        expect(await transfer).toBe(3);
+        expect(await one.read(0, patient)).toEqual(lines);
+        expect(views.some(({ isLeader, leader }) => isLeader && leader === 3)).toBe(true);
+
+        const once = { ...patient, requestId: "once" };
+        const outcome = { status: "applied", result: 202, sequence: 202 };
+        for (let round = 0; round < 12; round++) expect(await three.propose("last", once)).toEqual(outcome);
+        const four = await start(4, { ...options, servers: list[3] ?? "", join: [two.service] });
+        await one.addLearner(list[3] ?? "", patient);
+        expect(await one.promote(4, patient)).toEqual({ voters: [1, 2, 3, 4], learners: [] });
+        expect(await four.propose("last", once)).toEqual(outcome);
+        expect(await four.read(201, patient)).toEqual(["last"]);
+        expect((await four.remove(1, patient)).voters).toEqual([2, 3, 4]);
+        await until("replica 1 knows of its removal", async () => one.status().removed);
+        expect(await one.propose("late")).toMatchObject({ status: "notApplied", reason: "removed" });
+      }),
+    60_000,
+  );
+}
+
+test(
+  "invalid and rejected commands, and queries that throw, change nothing",
+  () =>
+    withReplicas(1, async (start) => {
+      const replica = await start(1);
+      await replica.propose("a", { ...patient, requestId: "id" });
+      const { last_index } = replica.status();
+      for (const command of ["", "x".repeat(2 ** 20), () => 1])
+        expect(await replica.propose(command)).toMatchObject({ status: "notApplied", reason: "invalid" });
+      expect(await replica.propose("b", { requestId: "" })).toMatchObject({ reason: "invalid" });
+      expect(replica.status().last_index).toBe(last_index);
+      expect(await replica.propose("b", { requestId: "id" })).toMatchObject({ reason: "invalid" });
+      expect(await replica.propose("reject")).toEqual({
+        status: "notApplied",
+        reason: "rejected",
+        message: "Not this line",
+      });
+      expect(await errorOf(replica.read(-1))).toBe("RangeError: negative");
+      ((await replica.read()) as string[]).push("changed by the caller");
+      expect(await replica.read()).toEqual(["a"]);
+
+      const post = async (body: string, headers = {}): Promise<number> => {
+        const response = await fetch(`http://${replica.service}/v1/members`, { method: "POST", body, headers });
+        await response.text();
+        return response.status;
+      };
+      expect(await post("{")).toBe(400);
+      expect(await post('{"add":{"id":2,"replicate":"127.0.0.1:0","service":"127.0.0.1:0"}}')).toBe(400);
+      expect(await post('{"remove":1}', { origin: "http://example.org" })).toBe(403);
+    }),
+  60_000,
+);
+
+test(
+  "an exception in apply stops the replica, and a corrected state machine recovers",
+  () =>
+    withReplicas(1, async (start, [servers = ""], directory) => {
+      const replica = await start(1);
+      const closed = errorOf(replica.closed);
+      expect(await replica.propose("crash", patient)).toMatchObject({ status: "unknown" });
+      expect(await closed).toBe("Error: The state machine failed to apply command 1: TypeError: a bug");
+      expect(await replica.propose("a")).toMatchObject({ reason: "stopped" });
+      expect(await errorOf(startNode({ id: 1, servers, data: join(directory, "1") }))).toContain("replica");
+      class Corrected extends Journal {
+        override apply(line: string): number {
+          return this.lines.push(line);
+        }
+      }
+      expect(await (await start(1, { machine: () => new Corrected() })).read(0, patient)).toEqual(["crash"]);
+    }),
+  60_000,
+);
+
+test("without a quorum a command is not applied, and only stale reads succeed", () =>
+  withReplicas(2, async (start) => {
+    const machine = (): Journal => Object.assign(new Journal(), { snapshot: async () => 1 });
+    expect(await errorOf(start(1, { machine }))).toContain("needs a synchronous snapshot method");
+    const replica = await start(1);
+    expect(await replica.propose("a", { timeoutMs: 1 })).toMatchObject({ status: "notApplied", reason: "noLeader" });
+    expect(await errorOf(replica.read(0, { timeoutMs: 1 }))).toContain("no leader");
+    expect(await replica.read(0, { consistency: "stale" })).toEqual([]);
+  }));

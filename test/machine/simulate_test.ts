@@ -1,0 +1,90 @@
+/** `proa/raft/testing` accepts correct state machines, and finds and replays each kind of mistake. */
+import { expect, test } from "bun:test";
+import process from "node:process";
+import { RejectedError, type StateMachine } from "../../src/raft_library.ts";
+import { simulate, SimulationError } from "../../src/raft_testing.ts";
+import { Journal } from "./journal.ts";
+
+const seeds = Number(process.env["PROA_MACHINE_SEEDS"] ?? 4);
+
+test("C1 no command is lost or applied twice, with any number of replicas", () => {
+  for (const replicas of [1, 3, 5]) {
+    const report = simulate({
+      seeds,
+      replicas,
+      commands: 60,
+      machine: () => new Journal(),
+      command: (random) => (random.next() < 0.1 ? random.pick(["", "reject"]) : String(random.next())),
+      invariant: ({ lines }) => new Set(lines).size === lines.length,
+    });
+    expect(Math.min(...Object.values(report))).toBeGreaterThan(0);
+  }
+}, 3_600_000);
+
+interface State {
+  sum: number;
+  count: number;
+}
+
+function failureOf(mistake: (state: State) => Partial<StateMachine>, options = {}): SimulationError {
+  const machine = (): StateMachine => {
+    const state = { sum: 0, count: 0 };
+    return {
+      apply: (amount: number) => void Object.assign(state, { sum: state.sum + amount, count: state.count + 1 }),
+      query: () => state,
+      snapshot: () => state,
+      restore: (saved) => Object.assign(state, saved),
+      ...mistake(state),
+    };
+  };
+  try {
+    simulate({ machine, command: (random) => random.integer(1, 9), ...options });
+  } catch (error) {
+    if (error instanceof SimulationError) return error;
+    throw error;
+  }
+  throw new Error("The simulation found nothing");
+}
+
+const mistakes: readonly (readonly [string, string, Parameters<typeof failureOf>[0]])[] = [
+  ["nondeterministic", "Date.now()", (state) => ({ apply: () => (state.sum = Math.floor(Date.now() / 86_400_000)) })],
+  ["nondeterministic", "new Date()", () => ({ apply: () => new Date() })],
+  ["nondeterministic", "Math.random()", (state) => ({ apply: () => void (Math.random() < 0.02 && state.sum++) })],
+  ["nondeterministic", "crypto.randomUUID()", () => ({ apply: () => crypto.randomUUID() })],
+  ["snapshot", "query(undefined).count", (state) => ({ snapshot: () => ({ sum: state.sum }) })],
+  [
+    "snapshot",
+    "state.sum",
+    (state) => ({ restore: (saved: State) => Object.assign(state, saved, { sum: state.sum + saved.sum }) }),
+  ],
+  ["mutation", "only the queries", (state) => ({ query: () => state.count++ })],
+  [
+    "mutation",
+    "was rejected",
+    (state) => ({
+      apply: () => {
+        throw new RejectedError(String(state.count++));
+      },
+    }),
+  ],
+  ["exception", "SyntaxError", () => ({ apply: () => JSON.parse("{") })],
+  ["exception", "Float64Array", () => ({ snapshot: () => new Float64Array(1) })],
+];
+
+for (const [kind, text, mistake] of mistakes) {
+  test(`finds and replays a failure of kind ${kind}: ${text}`, () => {
+    const globals = [Date, Date.now, Math.random, performance.now];
+    const failure = failureOf(mistake);
+    expect(failure.message).toContain(text);
+    expect(failure.kind).toBe(kind);
+    const replay = failureOf(mistake, { seed: failure.seed });
+    expect([replay.message, replay.commands]).toEqual([failure.message, failure.commands]);
+    expect([Date, Date.now, Math.random, performance.now]).toEqual(globals);
+  });
+}
+
+test("a simulation that cannot test anything fails", () => {
+  const machine = (): Journal => new Journal();
+  expect(() => simulate({ machine, command: () => "", seeds: 1 })).toThrow("The line is empty");
+  expect(() => simulate({ machine, command: () => "a", seeds: 0 })).toThrow("seeds must be");
+});
