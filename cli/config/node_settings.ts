@@ -7,6 +7,7 @@ import type { NodeSetting } from "./settings/setting.ts";
 import { tuningSettings } from "./settings/tuning.ts";
 
 export type { NodeSetting, Shape, TomlValue } from "./settings/setting.ts";
+import { etcdApiSettings } from "./settings/etcd.ts";
 
 export const nodeSettings = {
   ...membershipSettings,
@@ -14,6 +15,7 @@ export const nodeSettings = {
   ...tuningSettings,
   ...networkSettings,
   ...servingSettings,
+  ...etcdApiSettings,
 } as const;
 
 type Table = typeof nodeSettings;

@@ -3,7 +3,8 @@
  * until it expires. Nodes send them along with the requests that they forward, too.
  *
  *     token    claims and signature, each in base64url, with a dot between them
- *     claims   u8 1: a user, 2: a node, 3: a user for whom a node asks; u53 time of expiry, u53 revision of the rules that gave the password, name
+ *     claims   u8 1: a user, 2: a node, 3: a user for whom a node asks; u53 time of expiry, u53 revision of the rules that gave the password, name,
+ *              [u53 idle timeout], which older builds ignore
  */
 import { createHmac, timingSafeEqual } from "node:crypto";
 import { ByteReader } from "../lib/byte_reader.ts";
@@ -19,6 +20,8 @@ export interface Claims {
   readonly since: number;
   /** Milliseconds since 1970. */
   readonly expiresAt: number;
+  /** If set, each use keeps the token valid on that node for this many milliseconds. */
+  readonly idleMs?: number;
 }
 
 /** What signs: the secret in the rules, for one cluster: another that was restored from its snapshot has the same secret. */
@@ -36,6 +39,7 @@ export function writeToken(claims: Claims, seal: Seal): string {
   writer.u53(claims.expiresAt);
   writer.u53(claims.since);
   writeName(writer, claims.name);
+  if (claims.idleMs !== undefined) writer.u53(claims.idleMs);
   const bytes = writer.take();
   return `${Buffer.from(bytes).toString("base64url")}.${Buffer.from(signatureOf(bytes, seal)).toString("base64url")}`;
 }
@@ -50,7 +54,15 @@ export function readToken(token: string, seal: Seal): Claims | null {
   try {
     const reader = new ByteReader(bytes);
     const kind = kindOf[reader.u8()] ?? null;
-    return kind === null ? null : { kind, expiresAt: reader.u53(), since: reader.u53(), name: readName(reader) };
+    return kind === null
+      ? null
+      : {
+          kind,
+          expiresAt: reader.u53(),
+          since: reader.u53(),
+          name: readName(reader),
+          ...(reader.remaining > 0 && { idleMs: reader.u53() }),
+        };
   } catch (error) {
     if (error instanceof CorruptError) return null; // signed by a newer build
     throw error;

@@ -10,6 +10,8 @@ export interface NodeLimits extends ReplicaLimits {
   readonly firstPageHoldMs: number;
   /** How many keys a heavy command, such as a range delete, may touch per turn without delaying heartbeats. */
   readonly applyKeysMax: number;
+  /** Whether this node, as leader, compacts the history according to the cluster settings. Default: true. */
+  readonly autoCompaction?: boolean;
   /** The memory that the process must stay under. Default: the limit of its cgroup, or all memory. Bytes. */
   readonly memoryLimitBytes?: number;
 }

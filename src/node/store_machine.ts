@@ -114,7 +114,7 @@ export class StoreMachine implements Machine {
   }
 
   onAppliedAsLeader(now: Millis): void {
-    this.housekeeping.run(now);
+    if (this.limits.autoCompaction !== false) this.housekeeping.run(now);
   }
 
   onTurnEnd(): void {

@@ -75,6 +75,7 @@ export async function openClientPorts(
     const server = await startEtcdServer({
       ...{ service: service.context, runtime, hostname, port: settings.etcdPort },
       address: etcdAddressOf(self, settings) ?? "",
+      settings: settings.etcd,
       ...(settings.etcdSpace !== undefined && { space: settings.etcdSpace }),
       allowedHosts: settings.allowedHosts ?? [],
       connectionLimit: service.connectionLimit,

@@ -34,6 +34,7 @@ export async function settingsOf(options: NodeOptions): Promise<NodeSettings> {
     tls: tlsOf(options.tls),
     allowedHosts: options.allowedHosts ?? [],
     etcdPort: options.etcdPort ?? null,
+    etcd: options.etcd,
     ...(options.etcdSpace !== undefined && { etcdSpace: options.etcdSpace }),
     version: packageFile.version,
   };

@@ -1,4 +1,5 @@
 /** The public options of a node that runs inside another program. */
+import type { EtcdOptions } from "../protocols/etcd/mod.ts";
 import type { TlsFiles } from "../client/calls.ts";
 import type { Logger } from "../lib/logger.ts";
 import type { NodeTlsSettings } from "../net/tls/node_tls.ts";
@@ -29,6 +30,8 @@ export interface NodeOptions {
   readonly etcdPort?: number;
   /** The space that clients of etcd use where they name none. Default: `default`. */
   readonly etcdSpace?: string;
+  /** The member name, URLs and limits of the etcd API. */
+  readonly etcd?: EtcdOptions;
   /** Host names that pages and balancers may use for this node besides those in `servers`, such as `kv.example.org`. Default: none. */
   readonly allowedHosts?: readonly string[];
   /** How long a follower waits for its leader before it starts an election, in milliseconds. Default: 400. */

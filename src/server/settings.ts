@@ -1,4 +1,5 @@
 /** The settings and the environment that a node is started with. */
+import type { EtcdOptions } from "../protocols/etcd/mod.ts";
 import type { Logger } from "../lib/logger.ts";
 import type { ListenAddress } from "../local/listen_address.ts";
 import type { ServerAddress } from "../local/server_list.ts";
@@ -37,6 +38,7 @@ export interface NodeSettings {
   readonly etcdPort?: number | null;
   /** The space that its clients use where they name none; left out: `default`. */
   readonly etcdSpace?: string;
+  readonly etcd?: EtcdOptions | undefined;
   /** Where it is written who changed what, an absolute path, and whether each write to a key is. */
   readonly audit?: { readonly path: string; readonly writes: boolean } | null;
   /** The directory that names the links that this node is to break, an absolute path; without it the node takes no such orders. */

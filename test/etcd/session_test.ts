@@ -15,7 +15,7 @@ import {
 import { until } from "../api/service_cluster.ts";
 import { bytes, type EtcdClient, withEtcd } from "./etcd_cluster.ts";
 import { is, opGet, opPut, put, range, txn } from "./kv_calls.ts";
-import { createRequest, post } from "./more_calls.ts";
+import { createRequest, enableUsers, post } from "./more_calls.ts";
 
 const grant = (client: EtcdClient, ID: number | bigint, TTL = 60): Promise<unknown> =>
   client.call("etcdserverpb.Lease/LeaseGrant", [LeaseGrantRequest, LeaseGrantResponse], { ID, TTL });
@@ -104,6 +104,24 @@ test("without a quorum, serializable reads work, calls that require a leader fai
     await put(client, "other", "1");
     expect((await range(client, "k")).found).toBe("k=1");
     strict.close();
+  }));
+
+test("a token stays valid while it is used, and expires when it is not", () =>
+  withEtcd(3, async (client) => {
+    const signIn = await enableUsers(client);
+    const [idle, busy] = [await signIn(client), await signIn(client)];
+    const { now } = Date;
+    try {
+      for (let minutes = 0; minutes <= 120; minutes += 40) {
+        Date.now = () => now() + minutes * 60_000;
+        await put(busy, "k", String(minutes));
+      }
+      await expect(range(idle, "k")).rejects.toThrow("invalid auth token");
+    } finally {
+      Date.now = now;
+      idle.close();
+      busy.close();
+    }
   }));
 
 test("requests of up to 1.5 MiB are accepted by default", () =>

@@ -144,6 +144,16 @@ function settingsOf(values: NodeValues, options: TypedAlone, join: Joined): Node
     tls,
     allowedHosts: values.allowedHosts ?? [],
     etcdPort: values.etcdPort ?? null,
+    etcd: {
+      name: values.etcdName,
+      clientUrls: values.etcdClientUrls,
+      peerUrls: values.etcdPeerUrls,
+      requestBytesMax: values.etcdMaxRequestBytes,
+      txnOperationsMax: values.etcdMaxTxnOps,
+      learnersMax: values.etcdMaxLearners,
+      watchProgressMs: values.etcdProgressInterval,
+      tokenTtlMs: values.etcdTokenTtl,
+    },
     ...(values.etcdSpace !== undefined && { etcdSpace: values.etcdSpace }),
     audit:
       values.auditLog === undefined ? null : { path: resolve(values.auditLog), writes: values.auditWrites === true },
@@ -170,9 +180,11 @@ function limitsOf({
   snapshotSize,
   memory,
   memoryLimit,
+  noAutoCompaction,
 }: NodeValues): NodeLimits {
   return {
     ...defaultLimits,
+    autoCompaction: noAutoCompaction !== true,
     ...(memory === "small" ? smallMemoryLimits : {}),
     ...(memoryLimit !== undefined && { memoryLimitBytes: memoryLimit }),
     electionTimeoutMs: electionTimeout,

@@ -97,7 +97,7 @@ function enforcement(): readonly Rpc[] {
       if (!(await newestRules(clusterCallOf(context))).enabled) throw etcdError("authNotEnabled");
       const { name, password } = request;
       const { token } = await named({ UNAUTHORIZED: "authFailed" }, () =>
-        signIn(clusterCallOf(context), { name, password }),
+        signIn(clusterCallOf(context), { name, password, ttlMs: context.settings.tokenTtlMs, slides: true }),
       );
       return { header: headerOf(context), token };
     }),

@@ -5,3 +5,5 @@ export { rightOf } from "./auth_service.ts";
 export { StoredLease, StoredRole, StoredUser } from "./proto/stored_messages.ts";
 export { decodeMessage, writeMessage } from "./proto/binary.ts";
 export { KeyValue, RangeRequest, RangeResponse, WatchRequest, WatchResponse } from "./proto/kv_messages.ts";
+
+export type { EtcdOptions } from "./settings.ts";

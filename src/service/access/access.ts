@@ -43,6 +43,7 @@ import {
 } from "./access_errors.ts";
 import { Caller, type Credentials, type Identity } from "./caller.ts";
 import type { Need } from "./need.ts";
+import { SlidingTokens } from "./sliding_tokens.ts";
 
 /** How long a node waits for the newest rules before it refuses by those that it has. Milliseconds. */
 const freshWithinMs = 1000;
@@ -72,6 +73,7 @@ export class Access {
     { readonly token: string; readonly rules: Rules; readonly until: number }
   >();
   private readonly callers = new WeakMap<ServerRequest, Caller>();
+  private readonly slidingTokens = new SlidingTokens();
   private clusterId: string | null = null;
 
   constructor({ node, clock, audit = null }: AccessOptions) {
@@ -93,7 +95,10 @@ export class Access {
     const { identity, decided } = caller;
     if (identity.kind === "node") return Rights.all;
     if (identity.kind === "nobody") return identity.problem ?? noUser();
-    if (identity.expiresAt <= Date.now()) return expiredToken();
+    const { lifetime } = identity;
+    const now = Date.now();
+    if (lifetime !== undefined && lifetime.expiresAt > now) lifetime.expiresAt = now + lifetime.idleMs;
+    else if (identity.expiresAt <= now) return expiredToken();
     if (decided?.rules === rules && decided.space === space) return decided.rights;
     const user = rules.users.get(identity.name);
     if (identity.since === null && user === undefined) return unknownCertificate(identity.name);
@@ -265,11 +270,12 @@ export class Access {
   private identityOfToken(token: string): Identity {
     const claims = readToken(token, this.seal);
     if (claims === null) return { kind: "nobody", problem: badToken() };
-    if (claims.expiresAt <= Date.now())
+    const lifetime = this.slidingTokens.lifetimeOf(claims);
+    if ((lifetime ?? claims).expiresAt <= Date.now())
       return { kind: "nobody", problem: claims.kind === "user" ? expiredToken() : expiredProof(claims.expiresAt) };
     return claims.kind === "node"
       ? { kind: "node" }
-      : { ...claims, kind: "user", isForwarded: claims.kind === "forwarded" };
+      : { ...claims, kind: "user", lifetime, isForwarded: claims.kind === "forwarded" };
   }
 
   /** Where a name and a password are right: the user that they are of. */
@@ -289,8 +295,11 @@ export class Access {
   }
 
   /** A token of `user` for so long. */
-  tokenOf({ name, since }: User, ttlMs: number): string {
-    return writeToken({ kind: "user", name, since, expiresAt: Date.now() + ttlMs }, this.seal);
+  tokenOf({ name, since }: User, ttlMs: number, { slides = false } = {}): string {
+    return writeToken(
+      { kind: "user", name, since, expiresAt: Date.now() + ttlMs, ...(slides && { idleMs: ttlMs }) },
+      this.seal,
+    );
   }
 
   /** What tells another node who asks; null where no cluster secret exists yet. */
@@ -322,7 +331,7 @@ export class Access {
       kind: "forwarded",
       name: identity.name,
       since: identity.since ?? user.since,
-      expiresAt: Math.min(expiresAt, identity.expiresAt),
+      expiresAt: identity.lifetime === undefined ? Math.min(expiresAt, identity.expiresAt) : expiresAt,
     };
   }
 

@@ -1,5 +1,6 @@
 /** The client of a request or of a connection: what it says of itself, and what it has proved. */
 import type { ServerRequest } from "../../net/http/types.ts";
+import type { TokenLifetime } from "./sliding_tokens.ts";
 import type { Rights } from "../../auth/rights.ts";
 import type { Rules } from "../../auth/rules.ts";
 import type { ProaError } from "../../lib/errors.ts";
@@ -20,6 +21,8 @@ export type Identity =
       readonly since: number | null;
       /** On the clock of the wall, in milliseconds. */
       readonly expiresAt: number;
+      /** Extends `expiresAt` for a token that stays valid while it is used. */
+      readonly lifetime?: TokenLifetime | undefined;
       /** Whether another node of this cluster says so, which has the client itself. */
       readonly isForwarded?: boolean;
     }

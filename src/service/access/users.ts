@@ -58,12 +58,12 @@ export const tokenTtlMs = { usual: 3600_000, min: 1000, max: 24 * 3600_000 };
 
 /** Exchanges a name and a password for a token. Rejects with UNAUTHORIZED. */
 export const signIn = operation<
-  { readonly name: string; readonly password: string; readonly ttlMs?: number },
+  { readonly name: string; readonly password: string; readonly ttlMs?: number; readonly slides?: boolean },
   { readonly token: string; readonly roles: readonly string[] }
 >({
   action: "sign in",
   need: "nothing",
-  async run(call, { name, password, ttlMs = tokenTtlMs.usual }) {
+  async run(call, { name, password, ttlMs = tokenTtlMs.usual, slides = false }) {
     const { access } = call.context;
     const basic = Buffer.from(`${name}:${password}`).toString("base64");
     const caller = new Caller(call.caller.from, { authorization: `Basic ${basic}`, commonName: null });
@@ -74,7 +74,7 @@ export const signIn = operation<
     const denial = access.problemWithNeed(caller, "user");
     const user = caller.user === name ? access.rules.users.get(name) : undefined;
     if (denial !== null || user === undefined) throw deny({ ...call, caller }, denial ?? wrongPassword());
-    return { token: access.tokenOf(user, ttlMs), roles: user.roles };
+    return { token: access.tokenOf(user, ttlMs, { slides }), roles: user.roles };
   },
 });
 

@@ -1,0 +1,99 @@
+/** Node settings: the etcd API. */
+import { addressOfUrl } from "../../../src/protocols/etcd/settings.ts";
+import { commandCeilings } from "../../../src/wire/limits.ts";
+import { InvalidValueError, option } from "../../parser/command.ts";
+import { byteSize, duration, integer, list, text } from "../../parser/values.ts";
+import { durationText, optionalSetting, switchOption } from "./setting.ts";
+
+export const etcdApiSettings = {
+  etcdName: optionalSetting({
+    key: "etcd_name",
+    shape: { kind: "text" },
+    sample: "infra1",
+    option: option("name", text, "the name of this node in the etcd member list (default: CLUSTER-ID)"),
+    toml: (value) => value,
+  }),
+  etcdClientUrls: optionalSetting({
+    key: "etcd_client_urls",
+    shape: { kind: "list" },
+    sample: "https://10.0.0.1:2379",
+    option: option(
+      "urls",
+      list(",", memberUrl),
+      "the client URLs of this node in the etcd member list (default: that of --etcd-port)",
+    ),
+    toml: (urls) => urls.join(","),
+  }),
+  etcdPeerUrls: optionalSetting({
+    key: "etcd_peer_urls",
+    shape: { kind: "list" },
+    sample: "https://10.0.0.1:2380",
+    option: option(
+      "urls",
+      list(",", memberUrl),
+      "the peer URLs of this node in the etcd member list (default: that of the replicate port)",
+    ),
+    toml: (urls) => urls.join(","),
+  }),
+  etcdMaxRequestBytes: optionalSetting({
+    key: "etcd_max_request_bytes",
+    shape: { kind: "text" },
+    sample: "1536KiB",
+    option: option(
+      "size",
+      requestSize,
+      "the size limit of an etcd request that writes, up to 7680KiB (default: 1536KiB)",
+    ),
+    toml: String,
+  }),
+  etcdMaxTxnOps: optionalSetting({
+    key: "etcd_max_txn_ops",
+    shape: { kind: "integer" },
+    sample: 128,
+    option: option("n", integer(1, 32_767), "the limit on operations in an etcd transaction (default: 128)"),
+    toml: (value) => value,
+  }),
+  etcdMaxLearners: optionalSetting({
+    key: "etcd_max_learners",
+    shape: { kind: "integer" },
+    sample: 1,
+    option: option(
+      "n",
+      integer(0),
+      "refuse etcdctl member add --learner beyond this many learners (default: no limit)",
+    ),
+    toml: (value) => value,
+  }),
+  etcdProgressInterval: optionalSetting({
+    key: "etcd_progress_interval",
+    shape: { kind: "text" },
+    sample: "10m",
+    option: option("duration", duration, "how often idle etcd watches receive progress notifications (default: 10m)"),
+    toml: durationText,
+  }),
+  etcdTokenTtl: optionalSetting({
+    key: "etcd_token_ttl",
+    shape: { kind: "text" },
+    sample: "1h",
+    option: option("duration", duration, "how long an etcd token stays valid after its last use (default: 1h)"),
+    toml: durationText,
+  }),
+  noAutoCompaction: optionalSetting({
+    key: "no_auto_compaction",
+    shape: { kind: "switch" },
+    sample: true,
+    option: switchOption("keep the history until a client compacts it, as etcd does; set this on every node"),
+    toml: (value) => value,
+  }),
+} as const;
+
+function memberUrl(value: string): string {
+  if (addressOfUrl(value) === null) throw new InvalidValueError("expected a URL such as https://10.0.0.1:2379");
+  return value;
+}
+
+function requestSize(value: string): number {
+  const bytes = byteSize(value);
+  if (bytes > commandCeilings.valueBytesMax) throw new InvalidValueError("expected at most 7680KiB");
+  return bytes;
+}
