@@ -1,5 +1,5 @@
 /** Node settings: the etcd API. */
-import { addressOfUrl } from "../../../src/protocols/etcd/settings.ts";
+import { addressOfUrl } from "../../../src/lib/member_url.ts";
 import { commandCeilings } from "../../../src/wire/limits.ts";
 import { InvalidValueError, option } from "../../parser/command.ts";
 import { byteSize, duration, integer, list, text } from "../../parser/values.ts";

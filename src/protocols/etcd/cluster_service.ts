@@ -21,7 +21,7 @@ import {
 } from "./proto/cluster_messages.ts";
 import type { Id } from "./proto/schema.ts";
 import { type Rpc, unary } from "./rpc.ts";
-import { addressOfUrl } from "./settings.ts";
+import { addressOfUrl } from "../../lib/member_url.ts";
 import { ensureRoot } from "./permission.ts";
 import { newestRecords } from "../../service/cluster/records.ts";
 import { auditChange } from "../../service/access/audit.ts";

@@ -10,7 +10,8 @@ import type { ServiceContext } from "../../service/context.ts";
 import { groupZero } from "../../service/group.ts";
 import { levelOf } from "../../wire/mod.ts";
 import { defaultServiceAddress, type Members, statusTimeoutMs } from "./members.ts";
-import { addressOfUrl, type EtcdSettings } from "./settings.ts";
+import type { EtcdSettings } from "./settings.ts";
+import { addressOfUrl } from "../../lib/member_url.ts";
 
 /** Unfinished work is retried with exponential backoff between these intervals. Milliseconds. */
 const retryMs = { min: 100, max: 2000 };
@@ -103,7 +104,7 @@ export class MemberUpkeep {
     const withOldPort = replicate.replace(/:\d+$/, oldService.slice(oldService.lastIndexOf(":")));
     for (const service of new Set([withOldPort, defaultServiceAddress(replicate)])) {
       const status = await router.http.get({ id, replicate, service }, "/api/status", statusTimeoutMs);
-      if (!isRecord(status) || status["id"] !== id || status["cluster_id"] !== node.status(groupZero).cluster_id)
+      if (!isRecord(status) || status["node_id"] !== id || status["cluster_id"] !== node.status(groupZero).cluster_id)
         continue;
       const servers: readonly unknown[] = Array.isArray(status["servers"]) ? status["servers"] : [];
       if (!servers.some((server) => isRecord(server) && server["id"] === id && server["replicate"] === replicate))
