@@ -1,5 +1,5 @@
 /** Exchanges health reports with the other nodes and keeps the list of active alarms. */
-import { type Alarm, blocksWrites, type HealthStatus, stopsNode } from "../lib/alarms.ts";
+import { type Alarm, blocksSpace, type HealthStatus, manualAlarmPrefix, stopsNode } from "../lib/alarms.ts";
 import type { Logger } from "../lib/logger.ts";
 import type { Clock, Node, NodeHealth } from "../node/mod.ts";
 import { type Entry, type GroupId, type HealthReport, membersOf, type Millis, type NodeId } from "../raft/mod.ts";
@@ -45,9 +45,11 @@ const measureEveryBytes = 512 * 1024;
 
 export class HealthMonitor implements NodeHealth {
   outOfService: Alarm | null = null;
-  /** The alarms that this node raised, and those of the whole cluster. */
+  /** The alarms that this node raised, those that any node raised, and the latter together with manual alarms. */
   private raised: readonly Alarm[] = [];
+  private detected: readonly Alarm[] = [];
   private alarms: readonly Alarm[] = [];
+  private records: Node["records"] | null = null;
   private quarantine: Quarantine | null;
   private readonly capacity: Capacity;
   private readonly relief: HistoryRelief;
@@ -101,6 +103,7 @@ export class HealthMonitor implements NodeHealth {
 
   onApplied(group: GroupId, { index, payload }: Entry): void {
     if (index % sampleEveryEntries === 0) this.unsent.push(this.sample(group));
+    if (this.node.records !== this.records) this.update();
     this.unmeasuredBytes += payload.length;
     if (this.unmeasuredBytes < measureEveryBytes) return;
     this.unmeasuredBytes = 0;
@@ -127,7 +130,7 @@ export class HealthMonitor implements NodeHealth {
     this.schedule(reportIntervalMs);
     if (this.quarantine !== null) return; // leave the evidence as it is
     this.capacity.reclaimDisk();
-    this.relief.run(this.node.ledGroups.filter((group) => this.capacityAlarmOf(group) !== null));
+    this.relief.run(this.node.ledGroups.filter((group) => this.capacityAlarmOf(group, this.detected) !== null));
   }
 
   private send(): void {
@@ -203,7 +206,9 @@ export class HealthMonitor implements NodeHealth {
     const raised = this.quarantine === null ? found : [this.quarantine.alarm];
     if (raised.length !== this.raised.length || without(raised, this.raised).length > 0) this.schedule(0);
     this.raised = raised;
-    const all = [...raised, ...this.livePeers.flatMap(([, { report }]) => report.alarms)];
+    this.detected = [...raised, ...this.livePeers.flatMap(([, { report }]) => report.alarms)];
+    this.records = node.records;
+    const all = [...this.detected, ...node.records.list(manualAlarmPrefix).map(manualAlarm)];
     const alarms = all.filter((alarm, at) => all.findIndex((other) => isSame(alarm, other)) === at);
     for (const { kind, message } of without(alarms, this.alarms))
       options.logger.log("error", `alarm ${kind} raised: ${message}`, { hint: "run proa doctor" });
@@ -252,10 +257,10 @@ export class HealthMonitor implements NodeHealth {
   }
 
   /** The disk or memory alarm of any member of the group, if this node leads the group. */
-  private capacityAlarmOf(group: GroupId): Alarm | null {
+  private capacityAlarmOf(group: GroupId, alarms = this.alarms): Alarm | null {
     const { role, membership } = this.node.inspect(group);
     if (role.kind !== "leader") return null;
-    return this.alarms.find((alarm) => blocksWrites(alarm) && membersOf(membership).includes(alarm.node)) ?? null;
+    return alarms.find((alarm) => blocksSpace(alarm, membersOf(membership))) ?? null;
   }
 
   private sample(group: GroupId): HashSample {
@@ -283,6 +288,11 @@ export class HealthMonitor implements NodeHealth {
 
 function rollbackOf(node: NodeId): Alarm {
   return { kind: "ROLLBACK", node, message: `the disk of node ${node} was rolled back to an older copy` };
+}
+
+function manualAlarm({ name }: { readonly name: string }): Alarm {
+  const message = "an operator activated this alarm; clear it with etcdctl alarm disarm";
+  return { kind: "NOSPACE", node: Number(name.slice(manualAlarmPrefix.length)), message };
 }
 
 function isSame(a: Alarm, b: Alarm): boolean {

@@ -5,7 +5,7 @@ export type AlarmKind = (typeof alarmKinds)[number];
 
 export interface Alarm {
   readonly kind: AlarmKind;
-  /** The affected node, which need not be the node that raised the alarm. */
+  /** The affected node, which need not be the node that raised the alarm; 0 for all nodes. */
   readonly node: number;
   readonly message: string;
 }
@@ -23,7 +23,15 @@ export function blocksWrites({ kind }: Alarm): boolean {
   return kind === "NOSPACE" || kind === "NOMEMORY";
 }
 
+/** Whether the alarm blocks writes in a space with these members. */
+export function blocksSpace(alarm: Alarm, members: readonly number[]): boolean {
+  return blocksWrites(alarm) && (alarm.node === 0 || members.includes(alarm.node));
+}
+
 /** Whether the alarm makes the node reject all reads and writes. */
 export function stopsNode({ kind }: Alarm): boolean {
   return kind === "CORRUPT" || kind === "ROLLBACK";
 }
+
+/** Followed by a node id, names the cluster record of a NOSPACE alarm that an operator activated. */
+export const manualAlarmPrefix = "alarms/nospace/";

@@ -2,7 +2,7 @@
  * The health model: one verdict for a space from the statuses of its nodes. `proa cluster status`, `proa doctor`, the
  * dashboard and the metrics all use it.
  */
-import { type Alarm, blocksWrites, type HealthStatus, stopsNode } from "./alarms.ts";
+import { type Alarm, blocksSpace, type HealthStatus, stopsNode } from "./alarms.ts";
 
 /**
  * Reads and writes succeed if the verdict is `healthy` or `degraded`. With `read_only`, reads and deletes succeed.
@@ -54,7 +54,7 @@ export function assess<Status extends Observed>(statuses: readonly Status[]): As
   const verdictOf = (): Verdict => {
     if (spareVoters(authority.members, active) < 0) return "no_quorum";
     if (leader === null) return "no_leader";
-    if (alarms.some((alarm) => blocksWrites(alarm) && members.includes(alarm.node))) return "read_only";
+    if (alarms.some((alarm) => blocksSpace(alarm, members))) return "read_only";
     const isComplete = members.every((id) => active.includes(id) && responding.includes(id));
     return isComplete && alarms.length === 0 && unavailableSpaces.length === 0 ? "healthy" : "degraded";
   };

@@ -7,10 +7,11 @@ import type { HealthStatus } from "../../src/lib/alarms.ts";
 import { entryChecksum } from "../../src/lib/checksum.ts";
 import { type RealCluster, withCluster } from "../e2e/cluster.ts";
 import { proaBinary } from "../helpers/binary.ts";
-import { freePorts } from "../helpers/free_port.ts";
+import { freePort, freePorts } from "../helpers/free_port.ts";
 import { openSqlite } from "../helpers/runtime.ts";
 import { leftOut, missing } from "../helpers/tools.ts";
 import { until } from "../helpers/until.ts";
+import { run } from "../helpers/run.ts";
 
 /** Waits until node `id` lists exactly these alarms, each as `KIND node`. */
 function alarmsAre(cluster: RealCluster, id: number, expected: readonly string[]): Promise<void> {
@@ -172,5 +173,42 @@ test.skipIf(noMount !== null)(
         spawnSync("umount", ["-l", data]);
       }
     }),
+  90_000,
+);
+
+const noEtcdctl = missing(["etcdctl"]);
+
+test.skipIf(noEtcdctl !== null)(
+  `etcdctl sees a memory alarm, and a delete clears it${leftOut(noEtcdctl)}`,
+  async () => {
+    const port = await freePort();
+    const url = `http://127.0.0.1:${port}`;
+    const etcdctl = (...args: string[]) => run("etcdctl", ["--endpoints", url, ...args]);
+    await withCluster(
+      async (cluster) => {
+        expect(await fill(cluster)).toContain("alarm NOMEMORY");
+        expect(await cluster.status(1)).toMatchObject({ level: { agreed: 0 } });
+        expect((await etcdctl("put", "k", "v")).stderr).toContain("etcdserver: mvcc: database space exceeded");
+        expect((await etcdctl("lease", "grant", "10")).stderr).toContain("database space exceeded");
+        expect((await etcdctl("alarm", "list")).stdout).toContain("memberID:1 alarm:NOSPACE");
+        expect((await etcdctl("endpoint", "status")).stdout).toContain("alarm:NOSPACE");
+        expect(await (await fetch(`${url}/health`)).json()).toEqual({ health: "false", reason: "ALARM NOSPACE" });
+        for (const path of ["health?exclude=NOSPACE", "livez", "readyz", "readyz/linearizable_read"])
+          expect([path, (await fetch(`${url}/${path}`)).status]).toEqual([path, 200]);
+        expect(await (await fetch(`${url}/metrics`)).text()).toContain('proa_alarm{kind="NOMEMORY"} 1');
+        expect((await etcdctl("del", "--prefix", "big/")).status).toBe(0);
+        await alarmsAre(cluster, 1, []);
+        expect((await etcdctl("put", "k", "v")).stdout).toBe("OK\n");
+
+        const body = JSON.stringify({ action: "ACTIVATE", memberID: "1", alarm: "NOSPACE" });
+        expect((await fetch(`${url}/v3/maintenance/alarm`, { method: "POST", body })).status).toBe(200);
+        expect((await etcdctl("put", "k", "v")).stderr).toContain("database space exceeded");
+        expect((await etcdctl("alarm", "disarm")).stdout).toContain("alarm:NOSPACE");
+        expect((await etcdctl("put", "k", "v")).stdout).toBe("OK\n");
+      },
+      1,
+      ["--memory-limit", "300MiB", "--etcd-port", `${port}`],
+    );
+  },
   90_000,
 );

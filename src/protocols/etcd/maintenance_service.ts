@@ -9,8 +9,6 @@ import { compactedRevision } from "./commands.ts";
 import { callOf, type EtcdContext, headerOf } from "./context.ts";
 import { EtcdError, etcdError, statusOfError } from "./errors.ts";
 import {
-  AlarmRequest,
-  AlarmResponse,
   DefragmentRequest,
   DefragmentResponse,
   DowngradeRequest,
@@ -33,6 +31,7 @@ import { RangeReader } from "./ranges.ts";
 import { type Rpc, type Sink, streaming, type StreamReceiver, unary } from "./rpc.ts";
 import { ProaError } from "../../lib/errors.ts";
 import { transferLeadership } from "../../service/cluster/leadership.ts";
+import { alarmRpc, alarmText, etcdAlarms } from "./alarms.ts";
 
 /** The version of etcd whose API this is: clients ask for it before they use what is newer. */
 export const etcdVersion = "3.6.5";
@@ -44,7 +43,6 @@ const sizeMin = 4096;
 
 /** While the client has so much unread, the snapshot waits. Bytes. */
 const unreadBytesMax = 1024 * 1024;
-const alarmActions = { activate: 1 } as const;
 
 export function maintenanceService(): readonly Rpc[] {
   return [
@@ -54,16 +52,7 @@ export function maintenanceService(): readonly Rpc[] {
       StatusResponse,
       async (_, { context }) => statusOf(context),
     ),
-    unary(
-      ["/etcdserverpb.Maintenance/Alarm", "/v3/maintenance/alarm"],
-      AlarmRequest,
-      AlarmResponse,
-      async ({ action }, { context }) => {
-        if (action === alarmActions.activate)
-          throw notHere("alarms are raised by nothing here, so none can be activated");
-        return { header: headerOf(context), alarms: [] };
-      },
-    ),
+    alarmRpc,
     // Memory of deleted values is used again at once, and the log gives its pages back as it is compacted.
     unary(
       ["/etcdserverpb.Maintenance/Defragment", "/v3/maintenance/defragment"],
@@ -142,7 +131,7 @@ function statusOf(context: EtcdContext): Partial<MessageOf<typeof StatusResponse
     raftIndex: status.commit_index,
     raftAppliedIndex: status.applied_index,
     raftTerm: status.term,
-    errors: status.leader === null ? [etcdError("noLeader").message] : [],
+    errors: [...(status.leader === null ? [etcdError("noLeader").message] : []), ...etcdAlarms(node).map(alarmText)],
     isLearner: status.members.learners.includes(node.id),
   };
 }
