@@ -1,15 +1,15 @@
 /**
- * A worker of which one runs at a time: start it on several machines, and another takes over when the first is gone. What
- * it writes is refused once its lock has passed to another, however late it is.
+ * Leader election: start this worker on several machines, and one of them works at a time. The fencing token rejects
+ * late writes of a former leader.
  */
 import { setTimeout } from "node:timers/promises";
-import { connect } from "proa";
+import { connectFromEnv } from "proa";
 
-using client = connect({ endpoints: (process.env["PROA_ENDPOINTS"] ?? "127.0.0.1:5001").split(",") });
+const client = connectFromEnv();
 const name = process.argv[2] ?? `worker ${process.pid}`;
 
 for (;;) {
-  await using lock = await client.lock("examples/worker", { ttlMs: 5000 });
+  const lock = await client.election("examples/worker").campaign(name, { ttlMs: 5000 });
   console.log(`${name} leads`);
   while (!lock.lost.aborted) {
     const { succeeded } = await client.txn({
@@ -20,4 +20,5 @@ for (;;) {
     await setTimeout(1000, undefined, { signal: lock.lost }).catch(() => undefined); // the lock was lost
   }
   console.log(`${name} no longer leads`);
+  await lock.release();
 }

@@ -1,18 +1,19 @@
 /**
  * A rate limiter that all instances of a service share: at most so many calls in each window of time, counted by
- * compare-and-set. The counter has a lease, so it goes by itself when the window is over.
+ * compare-and-set. The counter has a lease, so it expires at the end of the window.
  *
  *     rate_limiter.ts ada 3 10000 5      # user, limit, milliseconds, how many calls to try
  */
-import { connect } from "proa";
+import { connectFromEnv } from "proa";
 
-using client = connect({ endpoints: (process.env["PROA_ENDPOINTS"] ?? "127.0.0.1:5001").split(",") });
+const client = connectFromEnv();
 const [user = "ada", limit = "3", windowMs = "10000", tries = "5"] = process.argv.slice(2);
 
 for (let call = 1; call <= Number(tries); call++) {
   const isAllowed = await allow(user, { limit: Number(limit), windowMs: Number(windowMs) });
   console.log(`call ${call}: ${isAllowed ? "allowed" : "refused"}`);
 }
+client.close();
 
 async function allow(
   name: string,

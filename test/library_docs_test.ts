@@ -1,6 +1,6 @@
 /** The examples for the library in docs/ do what their comments say, on the runtime that runs the tests. */
 import { expect, test } from "bun:test";
-import { readFileSync, writeFileSync } from "node:fs";
+import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import process from "node:process";
 import { fileURLToPath } from "node:url";
@@ -12,7 +12,7 @@ import { startNode } from "../src/mod.ts";
 
 const root = fileURLToPath(new URL("..", import.meta.url));
 const guides = ["library.md", "directories.md"].map((name) => readFileSync(join(root, "docs", "guides", name), "utf8"));
-const examples = [...guides.join("\n").matchAll(/^```ts\n([^]*?)^```$/gm)].map(([, code = ""]) => code);
+const examples = [...guides.join("\n").matchAll(/^```js\n([^]*?)^```$/gm)].map(([, code = ""]) => code);
 
 /** What an example prints, as the comments after `console.log(…);` and on lines of their own say. */
 function promised(code: string): string {
@@ -34,11 +34,12 @@ test("the examples of the guides print what they promise", async () => {
       const service = code.includes("startNode(") ? `127.0.0.1:${ports[2]}` : node.service; // one node of its own
       const source = code
         .replaceAll('"proa"', JSON.stringify(join(root, "src", "mod.ts")))
+        .replaceAll('"zod"', JSON.stringify(join(root, "node_modules", "zod", "index.js")))
         .replaceAll("127.0.0.1:5001", service)
         .replaceAll("127.0.0.1:4001", `127.0.0.1:${ports[3]}`)
         .replaceAll("./n1", join(directory, "n1"));
-      writeFileSync(join(directory, `example_${at}.ts`), source);
-      return `await import("./example_${at}.ts");\n`;
+      writeFileSync(join(directory, `example_${at}.mjs`), source);
+      return `await import("./example_${at}.mjs");\n`;
     });
     const runner = join(directory, "runner.ts");
     writeFileSync(runner, files.join(""));
@@ -50,6 +51,13 @@ test("the examples of the guides print what they promise", async () => {
     expect(finished).toEqual({ status: 0, stdout: examples.map(promised).join(""), stderr: "" });
   });
 }, 60_000);
+
+test("no example has a using declaration, which is a syntax error on Node.js 22", () => {
+  const programs = readdirSync(join(root, "examples"))
+    .filter((name) => name.endsWith(".ts"))
+    .map((name) => readFileSync(join(root, "examples", name), "utf8"));
+  expect([...examples, ...programs].filter((code) => /\busing \w+ =/.test(code))).toEqual([]);
+});
 
 test("startNode says what is wrong before it starts anything", async () => {
   const servers = "1,127.0.0.1:1,127.0.0.1:2";

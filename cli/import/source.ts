@@ -61,6 +61,7 @@ export async function sourceOf(chunks: Chunks, named: Form | null, options: Sour
   const text = new TextDecoder().decode(head);
   const lines = text.split(/[\r\n]+/).filter((line) => !/^\s*(?:#|$)/.test(line));
   const [first = ""] = lines;
+  if (first.startsWith("```")) throw badLine(1, "the input is in a Markdown code fence", "remove the lines with ```");
   const from = named ?? formOfName(file) ?? (isToml(lines) ? "toml" : null);
   if (from === "yaml" || from === "toml" || from === "properties") return documentSource(all, from, flatten);
   if (from === null ? /^\s*(?:[[{]|$)/.test(text) : isJsonForm(from)) {
@@ -175,6 +176,7 @@ const remedies: readonly (readonly [RegExp, string])[] = [
   [/^(?:put|get|del)[ \t]/, "proa kv batch runs such lines"],
   [/^"ClusterID" *:/, 'etcdctl get --prefix "" -w json writes what can be imported'],
   [/^\d+\) |^\*\d+$|^SET /, "redis-cli --json writes what can be imported; see docs/guides/importing.md"],
+  [/^\s*\/[/*]/, "JSON cannot have comments: remove them"],
   [/^</, "it is a page of a web server, perhaps with an error"],
 ];
 

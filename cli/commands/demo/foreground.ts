@@ -67,7 +67,7 @@ function promptFor({ layout }: LocalCluster, { file }: Started, { runtime, env, 
   return new Prompt({
     commands,
     self: runtime.self,
-    env: { ...env, ...clientEnvironment(layout, file) },
+    env: { ...env, PROA_CONTEXT: "", ...clientEnvironment(layout, file) },
     directory: layout.directory,
     historyFile: layout.historyFile,
     nodes: file.servers.map(({ id }) => id),
