@@ -1,11 +1,11 @@
-/** Assertions that stay on in production. A failed one is a bug: nothing catches it, and the process stops. */
+/** Assertions that stay on in production. A failure is a bug: outside request code, it stops the process. */
 
-/** Thrown by {@link assert} and {@link unreachable}; never caught, so that a broken belief stops the process. */
+/** Thrown by {@link assert} and {@link unreachable}. Only the failure boundary catches it. */
 export class AssertionError extends Error {
   override readonly name = "AssertionError";
 }
 
-/** Stops the process with `message` unless `condition` holds. */
+/** Throws with `message` unless `condition` holds. */
 export function assert(condition: boolean, message: string): asserts condition {
   if (!condition) throw new AssertionError(message);
 }
