@@ -93,7 +93,7 @@ export function writeLease(writer: ByteWriter, command: LeaseCommand): void {
     default:
       unreachable(command);
   }
-  writeBodyCommand(writer, "lease", body.peek());
+  writeBodyCommand(writer, "lease", body.copied());
 }
 
 function writeMoment(writer: ByteWriter, { id, renewal }: LeaseMoment): void {
@@ -159,7 +159,7 @@ export function grantedBody({ id, ttlMs }: GrantedLease): Uint8Array {
   const writer = new ByteWriter(16);
   writer.u53(id);
   writer.u53(ttlMs);
-  return writer.peek();
+  return writer.copied();
 }
 
 /** The inverse of {@link grantedBody}. Throws {@link CorruptError}. */
@@ -174,7 +174,7 @@ export function readGranted({ body }: CommandResult): GrantedLease {
 export function missingBody(id: number): Uint8Array {
   const writer = new ByteWriter(8);
   writer.u53(id);
-  return writer.peek();
+  return writer.copied();
 }
 
 /** The error for a result that leases are to blame for, which changed nothing; null for any other. Throws {@link CorruptError}. */

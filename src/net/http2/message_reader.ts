@@ -35,6 +35,12 @@ export class MessageReader {
     for (let rest = part; rest.length > 0;) {
       const start = partial.length === 0 ? rest : partial.bytes;
       const wanted = start.length < prefixBytes ? prefixBytes : prefixBytes + u32At(start, 1);
+      if (partial.length === 0 && wanted <= Math.min(rest.length, this.messageBytesMax) && rest[0] === 0) {
+        // Most messages of a stream arrive whole and need no buffering. The copy lets the receiver own the bytes.
+        this.complete.push(new Uint8Array(rest.subarray(prefixBytes, wanted)));
+        rest = rest.subarray(wanted);
+        continue;
+      }
       const piece = rest.subarray(0, wanted - partial.length);
       rest = rest.subarray(piece.length);
       partial.push(piece, wanted);

@@ -3,19 +3,22 @@
  * does not depend on commit latency. Responses are sent in the order of the requests.
  */
 import { ProaError } from "../../lib/errors.ts";
-import { leaseError, readGranted, writeLease } from "../../wire/mod.ts";
+import { readGranted, writeLease, readResult } from "../../wire/mod.ts";
 import { type EtcdContext, headerOf } from "./context.ts";
 import { etcdError, statusOfFailure } from "./errors.ts";
 import { leaseOf } from "./key_values.ts";
 import { keepKnown } from "./permission.ts";
-import type { ResponseHeader } from "./proto/kv_messages.ts";
-import type { Id } from "./proto/schema.ts";
-import type { Sink, StreamReceiver } from "./rpc.ts";
+import type { Id, MessageOf } from "./proto/schema.ts";
+import { sendEncoded, type Sink, type StreamReceiver } from "./rpc.ts";
+import { done, written } from "./commands.ts";
+import { writeMessage, writeVarint } from "./proto/binary.ts";
+import { LeaseKeepAliveResponse } from "./proto/cluster_messages.ts";
 
 /** Clients repeat unanswered renewals, so during an election several may wait for each lease. */
 const waitingMax = 500_000;
 /** Bounds the time for which one batch occupies the event loop. */
-const batchMax = 4096;
+const batchMax = 8192;
+const renewalsPerRequest = 1024;
 
 export class KeepAlive implements StreamReceiver<{ readonly ID: Id }> {
   private readonly waiting: Id[] = [];
@@ -25,7 +28,7 @@ export class KeepAlive implements StreamReceiver<{ readonly ID: Id }> {
 
   constructor(
     private readonly context: EtcdContext,
-    private readonly sink: Sink<{ readonly header: ResponseHeader; readonly ID: Id; readonly TTL: number }>,
+    private readonly sink: Sink<Partial<MessageOf<typeof LeaseKeepAliveResponse>>>,
   ) {}
 
   message({ ID }: { readonly ID: Id }): void {
@@ -51,34 +54,48 @@ export class KeepAlive implements StreamReceiver<{ readonly ID: Id }> {
     while (this.waiting.length > 0) {
       const batch = this.waiting.splice(0, batchMax);
       // Taken first, so that a lease is never reported alive at a revision after its revocation.
-      const header = headerOf(this.context);
+      const header = written((writer) =>
+        writeMessage(writer, LeaseKeepAliveResponse, { header: headerOf(this.context) }),
+      );
       const ttls = await this.renew(batch).catch((error: unknown) => {
         if (error instanceof ProaError && error.code === "OUTCOME_UNKNOWN" && !this.isClosed) return this.renew(batch); // The leader failed.
         throw error;
       });
       keepKnown(this.context);
-      for (const ID of batch) this.sink.send({ header, ID, TTL: ttls.get(ID) ?? 0 });
+      for (const ID of batch) this.respond(header, ID, ttls.get(ID) ?? 0);
     }
     this.isRunning = false;
     if (this.isHalfClosed && !this.isClosed) this.sink.end();
   }
 
   /** Resolves with the TTL of each lease in seconds, which is 0 if the lease does not exist. */
-  private renew(batch: readonly Id[]): Promise<ReadonlyMap<Id, number>> {
-    const ids = new Set(batch);
+  private async renew(batch: readonly Id[]): Promise<ReadonlyMap<Id, number>> {
+    const ids = [...new Set(batch)];
     const ttls = new Map<Id, number>();
-    return new Promise((resolve, reject) => {
-      for (const id of ids)
-        this.context.store.write(
-          (writer) => writeLease(writer, { kind: "renew", id: leaseOf(id) }),
-          (result) => {
-            if (result instanceof ProaError) return reject(result);
-            const error = result.status === "leaseNotFound" ? null : leaseError("renew the lease", result);
-            if (error !== null) return reject(error);
-            ttls.set(id, result.status === "ok" ? Math.round(readGranted(result).ttlMs / 1000) : 0);
-            if (ttls.size === ids.size) resolve(ttls);
-          },
-        );
+    const requests: Promise<void>[] = [];
+    while (ids.length > 0) requests.push(this.commit(ids.splice(0, renewalsPerRequest), ttls));
+    await Promise.all(requests);
+    return ttls;
+  }
+
+  private async commit(ids: readonly Id[], ttls: Map<Id, number>): Promise<void> {
+    const results = await this.context.store.runAll((writer) => {
+      for (const id of ids) writeLease(writer, { kind: "renew", id: leaseOf(id) });
+    }, ids.length);
+    for (const id of ids) {
+      const result = readResult(results);
+      ttls.set(id, result.status === "leaseNotFound" ? 0 : Math.round(readGranted(done(result)).ttlMs / 1000));
+    }
+  }
+
+  private respond(header: Uint8Array, id: Id, ttl: number): void {
+    const { ID, TTL } = LeaseKeepAliveResponse.fields;
+    sendEncoded(this.sink, LeaseKeepAliveResponse, (writer) => {
+      writer.bytes(header);
+      writer.u8(ID.number * 8);
+      writeVarint(writer, id);
+      writer.u8(TTL.number * 8);
+      writeVarint(writer, ttl);
     });
   }
 

@@ -5,6 +5,7 @@ import type { EtcdContext } from "./context.ts";
 import { statusOfError } from "./errors.ts";
 import { decodeMessage, writeMessage } from "./proto/binary.ts";
 import type { Fields, MessageOf, MessageType } from "./proto/schema.ts";
+import { written } from "./commands.ts";
 
 /** What a call comes with besides its messages. */
 export interface RpcCall {
@@ -44,6 +45,16 @@ export interface Sink<S> {
   end(status?: GrpcStatus): void;
   /** What the client has not taken. Bytes. */
   readonly unreadBytes: number;
+}
+
+/** Sends a message that `write` encodes, which is faster than building an object where messages share bytes. */
+export function sendEncoded<F extends Fields>(
+  sink: Sink<Partial<MessageOf<MessageType<F>>>>,
+  type: MessageType<F>,
+  write: Parameters<GrpcCall["send"]>[0],
+): void {
+  if (sink.sendEncoded === undefined) sink.send(decodeMessage(type, written(write)));
+  else sink.sendEncoded(write);
 }
 
 export interface StreamReceiver<Q> {

@@ -58,12 +58,21 @@ export class StoreAccess {
 
   /** A copy of the responses to `count` queries, which all see the same state. */
   read(append: Append, count: number, consistency: Consistency = "linearizable"): Promise<ByteReader> {
+    return this.submit(this.template("read", this.sufficient(consistency)), append, count);
+  }
+
+  /** A copy of the results of `count` commands, which share one log entry. The commands must not change keys. */
+  runAll(append: Append, count: number): Promise<ByteReader> {
+    return this.submit(this.template("write", "linearizable"), append, count);
+  }
+
+  private submit(template: CallTemplate, append: Append, count: number): Promise<ByteReader> {
     const { pipeline, group } = this.service;
     const writer = new ByteWriter();
     append(writer);
     // Unlike the native client, etcd clients do not retry after an overload error.
     const request = {
-      ...this.template("read", this.sufficient(consistency)),
+      ...template,
       group,
       hops: 0,
       count,

@@ -5,9 +5,9 @@ import { written } from "./commands.ts";
 import { type EtcdContext, headerOf } from "./context.ts";
 import { keyValueOf } from "./key_values.ts";
 import { etcdLeaseId } from "./lease_ids.ts";
-import { decodeMessage, writeMessage, writeVarint } from "./proto/binary.ts";
+import { writeMessage, writeVarint } from "./proto/binary.ts";
 import { eventTypes, WatchResponse } from "./proto/kv_messages.ts";
-import type { Sink } from "./rpc.ts";
+import { sendEncoded, type Sink } from "./rpc.ts";
 import { messageBytesMaxOf } from "./settings.ts";
 
 /** Events are queued while the client has more than this unread. Bytes. */
@@ -38,7 +38,7 @@ export function encodeEvent(change: Change, wantsPrevious: boolean): Uint8Array 
   };
   scratch.reset();
   writeMessage(scratch, WatchResponse, { events: [event] });
-  const bytes = new Uint8Array(scratch.peek());
+  const bytes = scratch.copied();
   cache.set(change, bytes);
   return bytes;
 }
@@ -127,8 +127,7 @@ export class WatchOutbox {
         if (part !== parts.at(-1)) writer.bytes(Uint8Array.of(fragmentTag, 1));
         for (const event of part) writer.bytes(event);
       };
-      if (this.sink.sendEncoded === undefined) this.sink.send(decodeMessage(WatchResponse, written(write)));
-      else this.sink.sendEncoded(write);
+      sendEncoded(this.sink, WatchResponse, write);
     }
     this.isSending = false;
   }
