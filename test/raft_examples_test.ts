@@ -70,3 +70,8 @@ for (const [bug, find, replacement, report] of [
     60_000,
   );
 }
+
+test("the guide shows the examples as they are", () => {
+  const guide = readFileSync(join(root, "docs", "guides", "state_machines.md"), "utf8");
+  for (const name of ["counter.ts", "ledger_simulation.ts"]) expect(guide).toContain(readFileSync(example(name), "utf8"));
+});
