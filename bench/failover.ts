@@ -35,6 +35,7 @@ async function killLeader(): Promise<void> {
   const times: number[] = [];
   const acknowledged: string[] = [];
   for (let round = 0; round < rounds; round++) {
+    await Bun.sleep(1000); // a node does not vote for 400 ms after its restart
     const leader = await cluster.leader();
     await cluster.kill(leader);
     const key = `kill-${round}`;

@@ -4,11 +4,12 @@
  */
 import { expect, test } from "bun:test";
 import { execFileSync } from "node:child_process";
-import { existsSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
+import { cpSync, existsSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import process from "node:process";
 import { startNode } from "../../src/mod.ts";
+import { followCounterTutorial } from "../helpers/counter_tutorial.ts";
 import { freePort } from "../helpers/free_port.ts";
 import { run, type Finished } from "../helpers/run.ts";
 import { inProject, obstacleToRegistry, quiet, root } from "./project.ts";
@@ -34,6 +35,24 @@ console.log((await client.lease.list()).count, (await client.get("session"))?.te
 client.close();
 `;
 
+const simulation = `
+import { startReplica } from "proa/raft";
+import { simulate } from "proa/raft/testing";
+
+function machine() {
+  let sum = 0;
+  return { apply: (n: number) => (sum += n), query: () => sum, snapshot: () => sum, restore: (n: number) => (sum = n) };
+}
+console.log(JSON.stringify(simulate({ machine, command: (random) => random.integer(1, 9), seeds: 1 })));
+
+export async function isTyped(): Promise<number> {
+  const replica = await startReplica({ id: 1, servers: "", data: "", machine });
+  // @ts-expect-error a command is a number
+  await replica.propose("1");
+  return replica.read();
+}
+`;
+
 /** The executables of Node.js that the registry has, and the one here. */
 async function nodesIn(project: string): Promise<readonly string[]> {
   const versions = ["20", "22", "24"];
@@ -55,6 +74,8 @@ test.skipIf(obstacle !== null)(
     await using node = await startNode({ id: 1, servers, data: join(target, "n1") });
     await inProject(join(target, packed), async (project) => {
       writeFileSync(join(project, "program.ts"), program);
+      cpSync(join(root, "examples", "raft"), project, { recursive: true });
+      writeFileSync(join(project, "simulation.ts"), simulation);
       const compiler = join(root, "node_modules", "typescript", "bin", "tsc");
       const strict = [
         "--strict",
@@ -67,7 +88,7 @@ test.skipIf(obstacle !== null)(
         "--skipLibCheck",
         "false",
       ];
-      expect(await run("node", [compiler, ...strict, "program.ts"], { cwd: project })).toMatchObject({
+      expect(await run("node", [compiler, ...strict, "program.ts", "counter.ts", "simulation.ts"], { cwd: project })).toMatchObject({
         stdout: "",
         status: 0,
       });
@@ -78,6 +99,12 @@ test.skipIf(obstacle !== null)(
         const finished = await run(command, [...before, "program.js", node.service], { cwd: project });
         expect([command, finished]).toEqual([command, { status: 0, stdout: "true 2\n1 here\n", stderr: "" }]);
       }
+      const withSqlite = nodes.filter((path) => !execFileSync(path, ["--version"], { encoding: "utf8" }).startsWith("v20."));
+      const runtimes = [[bun], [deno, "run", "--allow-all"], ...withSqlite.map((path) => [path, "--no-warnings"])];
+      await followCounterTutorial(runtimes.map((runtime) => [...runtime, "counter.js"]), project);
+      const reports = new Set<string>();
+      for (const [command = "", ...before] of runtimes) reports.add((await run(command, [...before, "simulation.js"], { cwd: project })).stdout);
+      expect([...reports]).toEqual([expect.stringContaining('"seeds":1')]); // the same run on every runtime
       for (const path of nodes) await demoRuns(path, project);
     });
     await node.stop();
