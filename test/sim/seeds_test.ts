@@ -20,6 +20,13 @@ test("seed 748: a stopping node responds to removals that are still being checke
   expect(runSeed(748).failure).toBe(null);
 }, 60_000);
 
+test("simulated nodes with spaces exchange node heartbeats, without which a quiescent space never fails over", () => {
+  let pulses = 0;
+  const { failure } = runSeed(4233, { nodes: 3, clients: 1 }, (line) => (pulses += Number(line.includes("Pulse"))));
+  expect(failure).toBe(null);
+  expect(pulses).toBeGreaterThan(0);
+}, 60_000);
+
 test("every fault alone, with three nodes", () => {
   for (const fault of faultNames) {
     const { failure, requests, plan } = runSeed(7, { faults: [fault], nodes: 3, clients: 3, faultsMs: 1000 });

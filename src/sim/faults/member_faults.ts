@@ -5,6 +5,7 @@ import { checkNoSpaceStranded } from "../checks/spaces.ts";
 import { between, happens, pick, sample } from "../run/random_draws.ts";
 import type { Cluster } from "../world/cluster.ts";
 import type { Host } from "../world/host.ts";
+import { serverOf } from "../world/incarnation.ts";
 import { type Faults, meanGapMs, type Trouble } from "./fault.ts";
 import { check } from "../run/violation.ts";
 
@@ -69,7 +70,7 @@ function drawRequest({ cluster, random }: Trouble): MembershipRequest | null {
 }
 
 function addition(id: NodeId): MembershipRequest {
-  return { kind: "add", server: { id, replicate: `n${id}:1`, service: `n${id}:2` } };
+  return { kind: "add", server: serverOf(id) };
 }
 
 /** Asks a node for a change, mostly the leader; `onEnd` is called once no node works on it any more. */

@@ -12,6 +12,7 @@ import {
   noMembership,
   type NodeId,
   type RaftState,
+  type Server,
 } from "../../raft/mod.ts";
 import type { SnapshotStore, Storage } from "../../storage/mod.ts";
 import { streamOf } from "../run/random_draws.ts";
@@ -76,7 +77,7 @@ export class Incarnation {
         directoryNumber: options.directoryNumber,
         version: "0.0.0",
         pid: number,
-        servers: [],
+        servers: network.ids.map(serverOf), // node heartbeats go only to members that have an address
         bootstrap: founders.voters.includes(id) ? founders : noMembership,
         limits: scaleTimeouts(plan.limits, options.timeoutFactor),
         transportKind: "simulated",
@@ -166,4 +167,9 @@ function scaleTimeouts(limits: NodeLimits, factor: number): NodeLimits {
     electionTimeoutMs: factor * limits.electionTimeoutMs,
     heartbeatMs: Math.min(1, factor) * limits.heartbeatMs,
   };
+}
+
+/** The addresses of a machine. The simulated network routes by id alone. */
+export function serverOf(id: NodeId): Server {
+  return { id, replicate: `n${id}:1`, service: `n${id}:2` };
 }
