@@ -28,7 +28,12 @@ async function runCluster(name: string): Promise<void> {
   for (const node of [1, 2, 3]) list.push(`${node},127.0.0.1:${await freePort()},127.0.0.1:${await freePort()}`);
   await inTempDirectory(async (directory) => {
     const children = ["1", "2", "3"].map((node) =>
-      spawn(process.execPath, [import.meta.filename, seconds, callers, name, node, list.join(";"), join(directory, node)], { stdio: "inherit" }));
+      spawn(
+        process.execPath,
+        [import.meta.filename, seconds, callers, name, node, list.join(";"), join(directory, node)],
+        { stdio: "inherit" },
+      ),
+    );
     const exits = children.map((child) => once(child, "exit"));
     await Promise.race(exits);
     for (const child of children) child.kill("SIGKILL");
@@ -46,7 +51,12 @@ async function startStore(): Promise<Write> {
 
 async function startCounter(): Promise<Write> {
   let value = 0;
-  const counter = { apply: (amount: number) => (value += amount), query: () => value, snapshot: () => value, restore: (state: number) => (value = state) };
+  const counter = {
+    apply: (amount: number) => (value += amount),
+    query: () => value,
+    snapshot: () => value,
+    restore: (state: number) => (value = state),
+  };
   const replica = await startReplica({ id: Number(id), servers, data, machine: () => counter });
   return async () => {
     const outcome = await replica.propose(1, { timeoutMs: 30_000 });

@@ -73,5 +73,6 @@ for (const [bug, find, replacement, report] of [
 
 test("the guide shows the examples as they are", () => {
   const guide = readFileSync(join(root, "docs", "guides", "state_machines.md"), "utf8");
-  for (const name of ["counter.ts", "ledger_simulation.ts"]) expect(guide).toContain(readFileSync(example(name), "utf8"));
+  for (const name of ["counter.ts", "ledger_simulation.ts"])
+    expect(guide).toContain(readFileSync(example(name), "utf8"));
 });

@@ -15,6 +15,7 @@ import {
   type Clock,
   type Consistency,
   type Group,
+  type HostedGroup,
   type MembershipOutcome,
   type MembershipRequest,
   type ReadRequest,
@@ -83,6 +84,7 @@ export class Node implements NodeService {
         this.groups.follow();
         this.announceClusterState();
         if (!this.hasSpaces) return;
+        for (const hosted of groups) this.wakeIfLeaderLost(hosted);
         this.keeper.onTurned(groups);
         this.reconciler.onTurned(groups);
         this.pulses.start();
@@ -377,6 +379,15 @@ export class Node implements NodeService {
       else continue;
       this.turns.wake(hosted);
     }
+  }
+
+  /** A delayed heartbeat can quiesce a group after its leader was reported as lost, and no second report would follow. */
+  private wakeIfLeaderLost(hosted: HostedGroup): void {
+    const { raft } = hosted.group;
+    const { rests, leader } = raft.view;
+    if (!rests || leader === null || !this.pulses.isLost(leader)) return;
+    raft.missLeader(this.clock.now());
+    this.turns.wake(hosted);
   }
 
   /** It may lack something of what this node leads and rests. */

@@ -51,6 +51,11 @@ export class Pulses {
     return peer !== undefined && peer.boot > 0 && !peer.isLost;
   }
 
+  /** Whether a node has been reported as silent and has not been heard since. */
+  isLost(id: NodeId): boolean {
+    return this.heard.get(id)?.isLost === true;
+  }
+
   stop(): void {
     this.cancelTimer();
   }

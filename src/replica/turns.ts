@@ -119,7 +119,10 @@ export class Turns {
     }
     const applying = groups.filter(({ group }) => group.isApplying);
     this.carryOutAll(groups, now);
-    for (const { group } of applying) group.goOnApplying(); // after the messages: heartbeats do not wait for it
+    for (const hosted of applying) {
+      hosted.group.goOnApplying(); // after the messages, so that heartbeats do not wait for it
+      if (hosted.group.raft.hasMore) this.wake(hosted); // the core held back later entries meanwhile
+    }
     for (const hosted of groups) this.endTurnOf(hosted);
     this.ports.onTurned?.(groups);
     this.setTimer();

@@ -88,7 +88,9 @@ test.skipIf(obstacle !== null)(
         "--skipLibCheck",
         "false",
       ];
-      expect(await run("node", [compiler, ...strict, "program.ts", "counter.ts", "simulation.ts"], { cwd: project })).toMatchObject({
+      expect(
+        await run("node", [compiler, ...strict, "program.ts", "counter.ts", "simulation.ts"], { cwd: project }),
+      ).toMatchObject({
         stdout: "",
         status: 0,
       });
@@ -99,11 +101,17 @@ test.skipIf(obstacle !== null)(
         const finished = await run(command, [...before, "program.js", node.service], { cwd: project });
         expect([command, finished]).toEqual([command, { status: 0, stdout: "true 2\n1 here\n", stderr: "" }]);
       }
-      const withSqlite = nodes.filter((path) => !execFileSync(path, ["--version"], { encoding: "utf8" }).startsWith("v20."));
+      const withSqlite = nodes.filter(
+        (path) => !execFileSync(path, ["--version"], { encoding: "utf8" }).startsWith("v20."),
+      );
       const runtimes = [[bun], [deno, "run", "--allow-all"], ...withSqlite.map((path) => [path, "--no-warnings"])];
-      await followCounterTutorial(runtimes.map((runtime) => [...runtime, "counter.js"]), project);
+      await followCounterTutorial(
+        runtimes.map((runtime) => [...runtime, "counter.js"]),
+        project,
+      );
       const reports = new Set<string>();
-      for (const [command = "", ...before] of runtimes) reports.add((await run(command, [...before, "simulation.js"], { cwd: project })).stdout);
+      for (const [command = "", ...before] of runtimes)
+        reports.add((await run(command, [...before, "simulation.js"], { cwd: project })).stdout);
       expect([...reports]).toEqual([expect.stringContaining('"seeds":1')]); // the same run on every runtime
       for (const path of nodes) await demoRuns(path, project);
     });

@@ -221,6 +221,19 @@ describe("a space in which nothing happens rests (rule G3)", () => {
     return { cluster, groups, rests };
   };
 
+  test("but not under a lost leader whose last heartbeat arrives late", () => {
+    const { cluster, groups } = restingCluster(1);
+    const [group = 0] = groups;
+    const leader = cluster.leader(group);
+    const { log, term } = leader.inspect(group);
+    const heartbeat = { kind: "Heartbeat", group, from: leader.id, directory: leader.id, term, rests: true } as const;
+    cluster.crash(leader.id);
+    cluster.until(() => cluster.nodes.every((node) => !node.inspect(group).rests));
+    for (const { id: to } of cluster.nodes)
+      cluster.transports.get(to)?.onMessage({ ...heartbeat, to, commitIndex: log.commitIndex, round: 1, session: 1 });
+    cluster.putIn(group, "key", "value");
+  });
+
   test("and keeps its leader without a message, until a request wakes it", () => {
     const { cluster, groups, rests } = restingCluster(3);
     const terms = groups.map((group) => cluster.leader(group).view(group).term);

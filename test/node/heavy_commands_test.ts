@@ -46,6 +46,16 @@ function hashes(cluster: TestCluster): readonly string[] {
 }
 
 describe("the delete of many keys", () => {
+  test("is followed by the entries that committed meanwhile, without waiting for a timer", () => {
+    const { cluster, leader } = filled();
+    deleteAll(cluster, leader);
+    untilApplying(cluster);
+    cluster.put(leader, "k1", "again");
+    for (let steps = 0; steps < 10; steps++) step(cluster);
+    cluster.settle();
+    expect(cluster.nodes.map((node) => node.status(0).key_count)).toEqual([1, 1, 1]);
+  });
+
   test("costs no election, shows at once, and lets a put that came meanwhile follow it", () => {
     const { cluster, leader } = filled();
     const before = cluster.nodes.map((node) => node.status(0));

@@ -43,6 +43,8 @@ export function proveLiveness(cluster: Cluster, runUntil: RunUntil): void {
   const isLed = runUntil(() => leaderOf(whole) !== null, deadline);
   if (!isLed && isDeadEnd(whole)) return;
   must(() => leaderOf(whole) !== null, "there is no leader");
+  // A membership change that was requested during the faults may only begin now.
+  must(() => whole.every((host) => host.hasAnswered([0])) && leaderOf(whole) !== null, "requests are not answered");
   const { membership } = safety.configurations.current;
   const core = membersAmong(whole, membership);
   const healed = { cluster, core, membership, random, runUntil, writer: new ProbeWriter(cluster) };
@@ -94,15 +96,13 @@ function isDeadEnd(hosts: readonly Host[]): boolean {
  * members or not, or may have left.
  */
 function chooseWhole(cluster: Cluster, random: Random): readonly Host[] {
-  const { configurations } = cluster;
   const sound = cluster.hosts.filter((host) => !host.isLost);
   const wanted = random.integer(1, sound.length);
   let whole = sound;
   for (const host of shuffled(random, sound)) {
     if (whole.length <= wanted) break;
     const rest = whole.filter((other) => other !== host);
-    const isIn = (id: NodeId): boolean => rest.some((other) => other.id === id);
-    if (configurations.every((membership) => decides(membership, isIn))) whole = rest;
+    if (cluster.survives((other) => !rest.includes(other))) whole = rest;
   }
   return whole;
 }
