@@ -2,7 +2,7 @@
 import { ByteWriter } from "../lib/byte_writer.ts";
 import type { Node } from "../node/mod.ts";
 import type { GroupId } from "../raft/mod.ts";
-import { writeCompact } from "../wire/mod.ts";
+import { levelOf, writeCompact } from "../wire/mod.ts";
 
 /** A smaller history is kept: compacting it would cancel watches and free almost nothing. */
 const historyBytesMin = 256 * 1024;
@@ -17,11 +17,11 @@ export class HistoryRelief {
   run(groups: readonly GroupId[]): void {
     const { node } = this;
     for (const group of groups) {
-      const { memory, rules } = node.storeOf(group);
+      const { memory, rules, level } = node.storeOf(group);
       const revision = this.revisions.get(group);
       if (revision === undefined || memory.history < Math.max(historyBytesMin, memory.data / 20)) continue;
       const command = new ByteWriter(16);
-      writeCompact(command, revision);
+      writeCompact(command, revision, { retain: level >= levelOf.etcd });
       node.write(group, { commands: command.take(), count: 1, stamp: rules.stamp }, () => undefined);
     }
     this.revisions = new Map(groups.map((group) => [group, node.storeOf(group).revision]));

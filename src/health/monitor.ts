@@ -15,6 +15,7 @@ export interface MonitorOptions extends Resources {
   readonly transport: GuardedTransport;
   readonly clock: Clock;
   readonly logger: Logger;
+  readonly autoCompaction: boolean;
   /** A random number that identifies this process. */
   readonly process: number;
   /** The quarantine recorded in the data directory. */
@@ -130,6 +131,7 @@ export class HealthMonitor implements NodeHealth {
     this.schedule(reportIntervalMs);
     if (this.quarantine !== null) return; // leave the evidence as it is
     this.capacity.reclaimDisk();
+    if (!this.options.autoCompaction) return;
     this.relief.run(this.node.ledGroups.filter((group) => this.capacityAlarmOf(group, this.detected) !== null));
   }
 

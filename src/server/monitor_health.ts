@@ -26,6 +26,7 @@ export function monitorHealth(node: Node, settings: NodeSettings, { storage, tra
     disk: new DiskSpace(data),
     shrinkLog: (copyBytesMax) => storage.shrink(copyBytesMax),
     memoryLimitBytes: settings.limits.memoryLimitBytes ?? memoryLimit(),
+    autoCompaction: settings.limits.autoCompaction ?? true,
     residentBytes: () => process.memoryUsage.rss(),
     quarantine: readQuarantine(data, node.id),
     saveQuarantine: (quarantine) => writeQuarantine(data, quarantine),

@@ -65,6 +65,15 @@ export function openDataDirectory(options: DirectoryLocation & { readonly expect
   });
 }
 
+/** Like `readIdentity`, but the error for a damaged file includes the copy that `raft.db` holds. */
+export function readIdentityOrExplain(location: DirectoryLocation): Identity | null {
+  try {
+    return readIdentity(location.directory);
+  } catch (error) {
+    throw error instanceof ProaError && error.code === "DATA_CORRUPT" ? withCopy(location, error) : error;
+  }
+}
+
 /** The refusal of a damaged `identity.json`, with the copy of it that `raft.db` has, as far as that can be read. */
 function withCopy(location: DirectoryLocation, refusal: ProaError): ProaError {
   const { directory } = location;

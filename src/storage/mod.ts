@@ -1,6 +1,12 @@
 export * from "./storage.ts";
 export { BackupEncoder, BackupFile, type MissingSpace } from "./backup_file.ts";
-export { checkNewDirectory, openDataDirectory, snapshotsDirectory, type DataDirectory } from "./data_directory.ts";
+export {
+  checkNewDirectory,
+  openDataDirectory,
+  readIdentityOrExplain,
+  snapshotsDirectory,
+  type DataDirectory,
+} from "./data_directory.ts";
 export { directoryInUse, lockDirectory, lockUsedDirectory, type DirectoryLock } from "./directory_lock.ts";
 export { decodeIdentity, hasIdentity, readIdentity, type Identity, type Owner } from "./identity.ts";
 export { inspectDirectory, type InspectedEntry, type StoredLog } from "./inspection.ts";

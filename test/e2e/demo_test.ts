@@ -11,6 +11,7 @@ import { run } from "../helpers/run.ts";
 import { openSqlite } from "../helpers/runtime.ts";
 import { until } from "../helpers/until.ts";
 import { Terminal, withDemo, type LocalDemo } from "./local_demo.ts";
+import { missing } from "../helpers/tools.ts";
 
 proaBinary();
 
@@ -206,49 +207,55 @@ test("a node that cannot start is named with its log, and nothing is left runnin
   });
 }, 60_000);
 
-test("at a terminal: a prompt for command lines, where Ctrl-C ends a command first and the demo then", async () => {
-  await withDemo(async (demo) => {
-    if ((await run("sh", ["-c", "command -v script"])).status !== 0) return; // no tool to make a terminal with
-    const terminal = new Terminal(demo, "demo");
-    expect(await terminal.type("", "proa> ")).toContain("demo: 3 nodes");
-    await terminal.type("kv put a 'two words'\r", "ok rev=2", "proa> ");
-    await terminal.type("kv get a\rproa kv get a\r", "two words\r\ntwo words", "proa> "); // as if it were pasted
-    expect(await terminal.type("kill leader\r", "killed node", "has ended", "proa> ")).toMatch(/^kill leader\r/);
-    await terminal.type("restart 1 2 3\r", "restarted node 3", "node 3 is back", "proa> ");
-    await terminal.type("demo status\r", "foreground", "STATE", "proa> ");
-    await terminal.type("partition 1/2,3\r", "heal with: proa demo heal", "proa> ");
-    await terminal.type("heal\r", "healed 1 ↔ 2 cut", "proa> ");
-    await terminal.type("kv put 'a\r", "proa: error: Cannot read the line", "proa> ");
-    await terminal.type("nonsense\r", "proa: error: Cannot read the command line", "proa> ");
-    await terminal.type("cluster status --watch\r", "STATE");
-    await terminal.type("\u0003", "proa> ");
-    await terminal.type("help\r", "kill N|leader", "proa> ");
-    const pids = await demo.pids();
-    await terminal.type("\u0003");
-    expect(await terminal.ended).toBe(130);
-    expect(pids.filter(processRuns)).toEqual([]);
-  });
-}, 60_000);
+test.skipIf(missing(["script"]) !== null)(
+  "at a terminal: a prompt for command lines, where Ctrl-C ends a command first and the demo then",
+  async () => {
+    await withDemo(async (demo) => {
+      const terminal = new Terminal(demo, "demo");
+      expect(await terminal.type("", "proa> ")).toContain("demo: 3 nodes");
+      await terminal.type("kv put a 'two words'\r", "ok rev=2", "proa> ");
+      await terminal.type("kv get a\rproa kv get a\r", "two words\r\ntwo words", "proa> "); // as if it were pasted
+      expect(await terminal.type("kill leader\r", "killed node", "has ended", "proa> ")).toMatch(/^kill leader\r/);
+      await terminal.type("restart 1 2 3\r", "restarted node 3", "node 3 is back", "proa> ");
+      await terminal.type("demo status\r", "foreground", "STATE", "proa> ");
+      await terminal.type("partition 1/2,3\r", "heal with: proa demo heal", "proa> ");
+      await terminal.type("heal\r", "healed 1 ↔ 2 cut", "proa> ");
+      await terminal.type("kv put 'a\r", "proa: error: Cannot read the line", "proa> ");
+      await terminal.type("nonsense\r", "proa: error: Cannot read the command line", "proa> ");
+      await terminal.type("cluster status --watch\r", "STATE");
+      await terminal.type("\u0003", "proa> ");
+      await terminal.type("help\r", "kill N|leader", "proa> ");
+      const pids = await demo.pids();
+      await terminal.type("\u0003");
+      expect(await terminal.ended).toBe(130);
+      expect(pids.filter(processRuns)).toEqual([]);
+    });
+  },
+  60_000,
+);
 
-test("at a terminal: Ctrl-C clears a line, Tab completes, and the history is kept", async () => {
-  await withDemo(async (demo) => {
-    if ((await run("sh", ["-c", "command -v script"])).status !== 0) return; // no tool to make a terminal with
-    const terminal = new Terminal(demo, "demo --nodes 1", "xterm");
-    await terminal.type("", "proa> ");
-    await terminal.type("kv put greeting hello\r", "ok rev=2", "proa> ");
-    await terminal.type("kv put half-typed\u0003", "^C", "proa> ");
-    await terminal.type("part\t", "partition ");
-    await terminal.type("\u0003", "^C", "proa> ");
-    await terminal.type("kv ge\t", "get ");
-    await terminal.type("gre\t", "eting");
-    await terminal.type("\r", "hello", "proa> ");
-    const history = join(demo.directory, "history");
-    expect(readFileSync(history, "utf8")).toBe("kv put greeting hello\nkv get greeting \n");
-    expect(statSync(history).mode & 0o777).toBe(0o600);
-    await terminal.type("\u0003");
-    expect(await terminal.ended).toBe(130);
-  });
-}, 60_000);
+test.skipIf(missing(["script"]) !== null)(
+  "at a terminal: Ctrl-C clears a line, Tab completes, and the history is kept",
+  async () => {
+    await withDemo(async (demo) => {
+      const terminal = new Terminal(demo, "demo --nodes 1", "xterm");
+      await terminal.type("", "proa> ");
+      await terminal.type("kv put greeting hello\r", "ok rev=2", "proa> ");
+      await terminal.type("kv put half-typed\u0003", "^C", "proa> ");
+      await terminal.type("part\t", "partition ");
+      await terminal.type("\u0003", "^C", "proa> ");
+      await terminal.type("kv ge\t", "get ");
+      await terminal.type("gre\t", "eting");
+      await terminal.type("\r", "hello", "proa> ");
+      const history = join(demo.directory, "history");
+      expect(readFileSync(history, "utf8")).toBe("kv put greeting hello\nkv get greeting \n");
+      expect(statSync(history).mode & 0o777).toBe(0o600);
+      await terminal.type("\u0003");
+      expect(await terminal.ended).toBe(130);
+    });
+  },
+  60_000,
+);
 
 /** The first line of node 3 that `demo logs --follow` prints once it is restarted, which it is when its last line from before has come. */
 async function followed(demo: LocalDemo): Promise<string> {

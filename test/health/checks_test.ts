@@ -8,6 +8,7 @@ import { Incarnations } from "../../src/health/incarnations.ts";
 import { decodeReport, encodeReport } from "../../src/health/report.ts";
 import { memoryLimit } from "../../src/runtime/memory_limit.ts";
 import { inTempDirectory } from "../helpers/temp_directory.ts";
+import { readQuarantine } from "../../src/storage/mod.ts";
 
 const three = { voters: [1, 2, 3], outgoing: [] };
 
@@ -81,4 +82,18 @@ test("the memory limit is the lowest limit on the cgroup path", () =>
     write("proc/self/cgroup", "5:cpu:/other\n4:memory:/docker/abc");
     write("sys/fs/cgroup/memory/memory.limit_in_bytes", "7000");
     expect(memoryLimit(root)).toBe(7000);
+  }));
+
+test("quarantine.json of version 0.2.0 is read, and a damaged file still quarantines the node", () =>
+  inTempDirectory((directory) => {
+    const path = join(directory, "quarantine.json");
+    expect(readQuarantine(directory, 2)).toBe(null);
+    writeFileSync(path, '{"kind":"ROLLBACK","message":"m","group":0,"boot":7}\n');
+    expect(readQuarantine(directory, 2)).toEqual({
+      alarm: { kind: "ROLLBACK", node: 2, message: "m" },
+      group: 0,
+      boot: 7,
+    });
+    writeFileSync(path, "{");
+    expect(readQuarantine(directory, 2)?.alarm.kind).toBe("CORRUPT");
   }));

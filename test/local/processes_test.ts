@@ -26,8 +26,7 @@ test("a process runs until it has ended", async () => {
   expect(processRuns(process.pid)).toBe(true);
 });
 
-test("a zombie process does not count as running", async () => {
-  if (process.platform !== "linux") return; // elsewhere, the system collects them
+test.skipIf(process.platform !== "linux")("a zombie process does not count as running", async () => {
   const parent = spawn("sh", ["-c", "sleep 0.1 & echo $!; exec sleep 60"], { stdio: ["ignore", "pipe", "ignore"] });
   const pid = await new Promise<number>((resolve) =>
     parent.stdout.once("data", (text) => resolve(Number(String(text)))),

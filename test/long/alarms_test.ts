@@ -152,6 +152,7 @@ test.skipIf(noMount !== null)(
         await succeed(cluster, "put", "small", "v");
         await cluster.caughtUp();
         expect(await fill(cluster)).toContain("alarm NOSPACE): node 3");
+        expect(await cluster.status(1)).toMatchObject({ level: { agreed: 0 } });
         await cluster.caughtUp();
         await cluster.kill(3);
         const other = join(data, "file-of-another-program");
@@ -187,7 +188,6 @@ test.skipIf(noEtcdctl !== null)(
     await withCluster(
       async (cluster) => {
         expect(await fill(cluster)).toContain("alarm NOMEMORY");
-        expect(await cluster.status(1)).toMatchObject({ level: { agreed: 0 } });
         expect((await etcdctl("put", "k", "v")).stderr).toContain("etcdserver: mvcc: database space exceeded");
         expect((await etcdctl("lease", "grant", "10")).stderr).toContain("database space exceeded");
         expect((await etcdctl("alarm", "list")).stdout).toContain("memberID:1 alarm:NOSPACE");

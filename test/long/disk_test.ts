@@ -13,19 +13,15 @@ import {
   writeFileSync,
 } from "node:fs";
 import { join } from "node:path";
-import process from "node:process";
 import type { RealCluster } from "../e2e/cluster.ts";
 import { shareCluster } from "../e2e/shared_cluster.ts";
 import { until } from "../helpers/until.ts";
+import { leftOut, missing } from "../helpers/tools.ts";
 
 const onCluster = shareCluster();
 
-/** Whether a program does what a test needs; says what is left out if not. */
-function canRun(command: string, args: readonly string[], what: string): boolean {
-  const works = process.platform === "linux" && spawnSync(command, args, { stdio: "ignore" }).status === 0;
-  if (!works) console.warn(`left out, for want of ${command}: ${what}`);
-  return works;
-}
+const noStrace = missing(["strace"]);
+const noMount = missing(["mount"], { root: true });
 
 /** Makes system calls of a running process end as `fault` says; resolves once that is in force. */
 async function inject(pid: number, fault: string): Promise<ChildProcess> {
@@ -65,53 +61,59 @@ async function expectEverywhere(
   }
 }
 
-test("P7 a sync that fails on the leader stops it with exit 9 before it promises anything, and the others go on", async () => {
-  if (!canRun("strace", ["-V"], "EIO from fdatasync of the leader")) return;
-  await onCluster(async (cluster) => {
-    await put(cluster, "before");
-    const leader = await cluster.leader();
-    const strace = await inject(await cluster.pidOf(leader), "error=EIO");
-    const exit = cluster.exitOf(leader);
-    const large = "during".repeat(5000); // the node goes on while this is synced, and hears of the failure later
-    const write = cluster.proa(["kv", "put", "during", large], { endpoints: cluster.endpoint(leader) });
-    expect(await exit).toBe(9);
-    strace.kill();
-    expect([0, 3, 4]).toContain((await write).status ?? -1); // acknowledged only if a quorum of others has it
-    expect(cluster.log(leader)).toMatch(
-      /proa: error: Cannot write to .*raft\.db: disk I\/O error.*\nhint: the node stopped before/,
-    );
-    await put(cluster, "after");
-    cluster.start(leader);
-    await expectEverywhere(cluster, ["before", "after"]);
-    if ((await write).status === 0) await expectEverywhere(cluster, ["during"], () => large);
-  })();
-}, 60_000);
+test.skipIf(noStrace !== null)(
+  `P7 a sync that fails on the leader stops it with exit 9 before it promises anything, and the others go on${leftOut(noStrace)}`,
+  async () => {
+    await onCluster(async (cluster) => {
+      await put(cluster, "before");
+      const leader = await cluster.leader();
+      const strace = await inject(await cluster.pidOf(leader), "error=EIO");
+      const exit = cluster.exitOf(leader);
+      const large = "during".repeat(5000); // the node goes on while this is synced, and hears of the failure later
+      const write = cluster.proa(["kv", "put", "during", large], { endpoints: cluster.endpoint(leader) });
+      expect(await exit).toBe(9);
+      strace.kill();
+      expect([0, 3, 4]).toContain((await write).status ?? -1); // acknowledged only if a quorum of others has it
+      expect(cluster.log(leader)).toMatch(
+        /proa: error: Cannot write to .*raft\.db: disk I\/O error.*\nhint: the node stopped before/,
+      );
+      await put(cluster, "after");
+      cluster.start(leader);
+      await expectEverywhere(cluster, ["before", "after"]);
+      if ((await write).status === 0) await expectEverywhere(cluster, ["during"], () => large);
+    })();
+  },
+  60_000,
+);
 
-test("P16 a disk that hangs costs the leader its office", async () => {
-  if (!canRun("strace", ["-V"], "an fdatasync of the leader that takes thirty seconds")) return;
-  await onCluster(async (cluster) => {
-    await put(cluster, "before it hangs");
-    const old = await cluster.leader();
-    const strace = await inject(await cluster.pidOf(old), "delay_enter=30000000");
-    try {
-      const others = cluster.ids.filter((id) => id !== old);
-      void cluster.proa(["kv", "put", "stuck", "stuck", "--timeout", "1s"], { endpoints: cluster.endpoint(old) });
-      await until("another node leads", async () => {
-        const statuses = await Promise.all(others.map((id) => cluster.status(id)));
-        return statuses.some((status) => status?.role === "leader");
-      });
-      const done = await cluster.proa(["kv", "put", "after it hangs", "after it hangs"], {
-        endpoints: others.map((id) => cluster.endpoint(id)).join(","),
-      });
-      expect(done.status).toBe(0);
-    } finally {
-      strace.kill("SIGKILL");
-      await cluster.kill(old);
-    }
-    cluster.start(old);
-    await expectEverywhere(cluster, ["before it hangs", "after it hangs"]);
-  })();
-}, 60_000);
+test.skipIf(noStrace !== null)(
+  `P16 a disk that hangs makes the leader step down${leftOut(noStrace)}`,
+  async () => {
+    await onCluster(async (cluster) => {
+      await put(cluster, "before it hangs");
+      const old = await cluster.leader();
+      const strace = await inject(await cluster.pidOf(old), "delay_enter=30000000");
+      try {
+        const others = cluster.ids.filter((id) => id !== old);
+        void cluster.proa(["kv", "put", "stuck", "stuck", "--timeout", "1s"], { endpoints: cluster.endpoint(old) });
+        await until("another node leads", async () => {
+          const statuses = await Promise.all(others.map((id) => cluster.status(id)));
+          return statuses.some((status) => status?.role === "leader");
+        });
+        const done = await cluster.proa(["kv", "put", "after it hangs", "after it hangs"], {
+          endpoints: others.map((id) => cluster.endpoint(id)).join(","),
+        });
+        expect(done.status).toBe(0);
+      } finally {
+        strace.kill("SIGKILL");
+        await cluster.kill(old);
+      }
+      cluster.start(old);
+      await expectEverywhere(cluster, ["before it hangs", "after it hangs"]);
+    })();
+  },
+  60_000,
+);
 
 test(
   "P11 a log that rotted in the middle is refused with exit 9, one whose end was torn is taken up",
@@ -150,46 +152,51 @@ test(
   60_000,
 );
 
-test("P8 a full disk stops the node that leads with exit 9; with room again it catches up", async () => {
-  if (!canRun("mount", ["-V"], "a disk that runs full") || process.getuid?.() !== 0) return;
-  await onCluster(async (cluster) => {
-    const id = 1;
-    await cluster.kill(id);
-    const data = cluster.data(id);
-    renameSync(data, `${data}.kept`);
-    mkdirSync(data);
-    if (!canRun("mount", ["-t", "tmpfs", "-o", "size=12m", "tmpfs", data], "a disk that runs full")) return;
-    try {
-      cpSync(`${data}.kept`, data, { recursive: true });
-      cluster.start(id);
-      await until("the node is back", async () => (await cluster.status(id))?.leader !== null);
-      await until("the node leads", async () => {
-        await cluster.proa(["leader", "transfer", "--to", `${id}`]);
-        return (await cluster.leader()) === id;
-      });
-      const exit = cluster.exitOf(id);
-      const value = "x".repeat(1024 * 1024);
-      const acknowledged: string[] = [];
-      const state = { full: false };
-      void exit.then(() => (state.full = true));
-      for (let count = 0; !state.full && count < 40; count++) {
-        const key = `big-${count}`;
-        const response = await fetch(`http://${cluster.endpoint(2)}/v1/kv/${key}`, { method: "PUT", body: value });
-        if (response.ok) acknowledged.push(key);
-      }
-      expect(await exit).toBe(9);
-      expect(cluster.log(id)).toMatch(/proa: error: Cannot write to .*(full|I\/O error).*\nhint: /);
-      await put(cluster, "after it was full");
-      spawnSync("mount", ["-o", "remount,size=256m", data]);
-      cluster.start(id);
-      await cluster.caughtUp();
-      for (const key of acknowledged) {
-        const response = await fetch(`http://${cluster.endpoint(id)}/v1/kv/${key}?consistency=stale`);
-        expect((await response.arrayBuffer()).byteLength).toBe(value.length);
-      }
-    } finally {
+test.skipIf(noMount !== null)(
+  `P8 a disk that fills up before the alarm stops the leader with exit 9; with room again it catches up${leftOut(noMount)}`,
+  async () => {
+    await onCluster(async (cluster) => {
+      const id = 1;
       await cluster.kill(id);
-      spawnSync("umount", ["-l", data]);
-    }
-  })();
-}, 90_000);
+      const data = cluster.data(id);
+      renameSync(data, `${data}.kept`);
+      mkdirSync(data);
+      expect(spawnSync("mount", ["-t", "tmpfs", "-o", "size=48m", "tmpfs", data]).status).toBe(0);
+      try {
+        cpSync(`${data}.kept`, data, { recursive: true });
+        cluster.start(id);
+        await until("the node is back", async () => (await cluster.status(id))?.leader !== null);
+        await until("the node leads", async () => {
+          await cluster.proa(["leader", "transfer", "--to", `${id}`]);
+          return (await cluster.leader()) === id;
+        });
+        const exit = cluster.exitOf(id);
+        const value = "x".repeat(1024 * 1024);
+        const acknowledged: string[] = [];
+        const state = { full: false };
+        void exit.then(() => (state.full = true));
+        for (let count = 0; !state.full && count < 40; count++) {
+          if (count === 2) spawnSync("sh", ["-c", 'rm "$0/raft.db-reserve"; cat /dev/zero >"$0/other"', data]);
+          const key = `big-${count}`;
+          const response = await fetch(`http://${cluster.endpoint(2)}/v1/kv/${key}`, { method: "PUT", body: value });
+          if (response.ok) acknowledged.push(key);
+          else await cluster.proa(["kv", "del", "k".repeat(1000)]); // the alarm was first, but deletes still reach the log
+        }
+        expect(await exit).toBe(9);
+        expect(cluster.log(id)).toMatch(/proa: error: Cannot write to .*(full|I\/O error).*\nhint: /);
+        await put(cluster, "after it was full");
+        spawnSync("mount", ["-o", "remount,size=256m", data]);
+        cluster.start(id);
+        await cluster.caughtUp();
+        for (const key of acknowledged) {
+          const response = await fetch(`http://${cluster.endpoint(id)}/v1/kv/${key}?consistency=stale`);
+          expect((await response.arrayBuffer()).byteLength).toBe(value.length);
+        }
+      } finally {
+        await cluster.kill(id);
+        spawnSync("umount", ["-l", data]);
+      }
+    })();
+  },
+  90_000,
+);

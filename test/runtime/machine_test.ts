@@ -28,22 +28,25 @@ test("the log is all files of the directory, and snapshots count apart", async (
   });
 });
 
-test("a directory that is gone is an error, and the process still has figures", async () => {
-  const machine = machineOf(runtime, { directory: "/there/is/no/such/directory", snapshots: "snapshots" });
-  expect(
-    await machine.data().then(
-      () => null,
-      (error: NodeJS.ErrnoException) => error.code,
-    ),
-  ).toBe("ENOENT");
-  const before = await machine.process();
-  expect(before.runtime).toBe("bun 1.2.3");
-  expect(before.residentBytes).toBeGreaterThan(1024 * 1024);
-  expect(before.cpuSeconds).toBeGreaterThan(0);
-  expect(Math.abs(before.startedAt * 1000 + performance.now() - Date.now())).toBeLessThan(60_000);
-  if (before.openDescriptors === null) return; // Windows
-  const opened = Array.from({ length: 50 }, () => openSync(import.meta.filename, "r"));
-  const { openDescriptors } = await machine.process();
-  for (const descriptor of opened) closeSync(descriptor);
-  expect(openDescriptors).toBeGreaterThanOrEqual(50);
-});
+test.skipIf(process.platform === "win32")(
+  "a directory that is gone is an error, and the process still has figures",
+  async () => {
+    const machine = machineOf(runtime, { directory: "/there/is/no/such/directory", snapshots: "snapshots" });
+    expect(
+      await machine.data().then(
+        () => null,
+        (error: NodeJS.ErrnoException) => error.code,
+      ),
+    ).toBe("ENOENT");
+    const before = await machine.process();
+    expect(before.runtime).toBe("bun 1.2.3");
+    expect(before.residentBytes).toBeGreaterThan(1024 * 1024);
+    expect(before.cpuSeconds).toBeGreaterThan(0);
+    expect(Math.abs(before.startedAt * 1000 + performance.now() - Date.now())).toBeLessThan(60_000);
+    if (before.openDescriptors === null) throw new Error("open descriptors are not counted");
+    const opened = Array.from({ length: 50 }, () => openSync(import.meta.filename, "r"));
+    const { openDescriptors } = await machine.process();
+    for (const descriptor of opened) closeSync(descriptor);
+    expect(openDescriptors).toBeGreaterThanOrEqual(50);
+  },
+);

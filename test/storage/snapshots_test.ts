@@ -170,16 +170,20 @@ describe("snapshot files", () => {
       expect(readdirSync(directory).sort()).toEqual([...others].sort());
     }));
 
-  test("a disk that is full, and a directory that is none, are errors for the operator", () =>
+  test("a path that is not a directory is an error for the operator", () =>
     inTempDirectory((directory) => {
       writeFileSync(join(directory, "file"), "");
       expect(codeOf(() => openSnapshotFiles(join(directory, "file", "snapshots")))).toBe("LOCAL_RESOURCE");
-      if (!existsSync("/dev/full")) return; // only Linux has a disk that is always full
+    }));
+
+  test.skipIf(!existsSync("/dev/full"))("a full disk is an error for the operator", () =>
+    inTempDirectory((directory) => {
       const store = openSnapshotFiles(directory);
       symlinkSync("/dev/full", join(directory, "0-1-2.snapshot.1.tmp"));
       expect(codeOf(() => store.create(metaAt(1)))).toBe("DISK_FAILED");
       expect(store.list()).toEqual([]);
-    }));
+    }),
+  );
 });
 
 function codeOf(run: () => void): string {

@@ -8,17 +8,13 @@ const status = command({
   inSpace: true,
   summary: "Show every node, and whether the cluster is healthy",
   description:
-    "Asks all nodes for their own view, so it works without a quorum. quorum 2/3 means that two of three voters decide. " +
-    "The cluster is healthy when a leader and every node answer; degraded when it serves and a node is missing.",
+    "Queries every node, so it works without a quorum; one reachable endpoint is enough. quorum 2/3 means that two " +
+    "of three voters are needed. The cluster is healthy if all members replicate, every space has a leader, and no " +
+    "alarm is active. docs/operating/doctor.md explains the other results.",
   args: {},
   options: {
     check: flag("exit with 7 unless the cluster is healthy"),
-    watch: optionWithBare(
-      "interval",
-      duration,
-      "1s",
-      "show it again and again, every second or as given, until Ctrl-C",
-    ),
+    watch: optionWithBare("interval", duration, "1s", "refresh at this interval until Ctrl-C; default: every second"),
   },
   examples: [
     { command: "proa cluster status", does: "once" },

@@ -5,7 +5,7 @@ import { refuseUnreadableFiles } from "./file_access.ts";
 import type { ConfigFile } from "../../config/config_file.ts";
 import type { NodeSettingValues } from "../../config/node_settings.ts";
 import type { Context } from "../../context.ts";
-import { readIdentity } from "../../../src/storage/mod.ts";
+import { readIdentityOrExplain } from "../../../src/storage/mod.ts";
 import type { TypedAlone } from "./run.ts";
 import { memoryLimit } from "../../../src/runtime/memory_limit.ts";
 
@@ -17,7 +17,11 @@ export async function startNodeWith(options: StartRequest, context: Context): Pr
   const sources = { typed: options, env: context.env, file: await configFile(options, context) };
   const atStart = valuesOf(sourcedSettings(sources));
   if (atStart.data !== undefined) refuseUnreadableFiles(atStart.data);
-  const values = resolveNode({ ...sources, ownerOf: readIdentity, inherit: inheritSettings });
+  const values = resolveNode({
+    ...sources,
+    ownerOf: (directory) => readIdentityOrExplain({ runtime: context.runtime, directory }),
+    inherit: inheritSettings,
+  });
   // With normal settings, the allocator keeps hundreds of megabytes of freed memory under load.
   const memory = (values.memoryLimit ?? memoryLimit()) < 2 ** 30 ? "small" : values.memory;
   context.runtime.prepareToServe(memory); // may begin anew: what is loaded by now is loaded twice
