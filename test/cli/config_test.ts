@@ -231,3 +231,9 @@ function heldBy(path: string): unknown {
   if (!reading.ok) throw new Error(`${path} was refused`);
   return valuesOf(sourcedSettings({ typed: {}, env: {}, file: reading.file }));
 }
+
+test("the port variables that Kubernetes sets for services are ignored", () => {
+  const port = (PROA_ETCD_PORT: string) =>
+    valuesOf(sourcedSettings({ typed: {}, env: { PROA_ETCD_PORT }, file: null })).etcdPort;
+  expect([port("tcp://10.0.0.1:2379"), port("2379")]).toEqual([undefined, 2379]);
+});

@@ -40,7 +40,7 @@ export function rangeToDelete(selection: Selection): KeyRange {
 export function rangeToWatch(selection: Selection | { readonly key: Bytes }): KeyRange {
   checkFields(selection, { ...shape, key: "checked" }, "selection");
   if (!("key" in selection)) return rangeOf(selection);
-  const { key, ...range }: { readonly key: Bytes | undefined } = selection;
+  const { key, ...range } = selection as { readonly key: Bytes | undefined };
   if (Object.values(range).some((bound) => bound !== undefined)) {
     if (key === undefined) return rangeOf(range);
     throw invalidCall("Invalid selection: key cannot be combined with prefix, start or end");
