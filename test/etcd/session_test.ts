@@ -14,7 +14,7 @@ import {
 } from "../../src/protocols/etcd/proto/kv_messages.ts";
 import { until } from "../api/service_cluster.ts";
 import { bytes, type EtcdClient, withEtcd } from "./etcd_cluster.ts";
-import { is, opGet, opPut, put, range, txn } from "./kv_calls.ts";
+import { is, opGet, opPut, put, range, txn, opDelete, opTxn } from "./kv_calls.ts";
 import { createRequest, enableUsers, post } from "./more_calls.ts";
 
 const grant = (client: EtcdClient, ID: number | bigint, TTL = 60): Promise<unknown> =>
@@ -147,4 +147,25 @@ test("the limits on request size and operations are settings", () =>
       await expect(txn(client, { then: [...then, opGet("a")] })).rejects.toThrow("too many operations");
     },
     { requestBytesMax: 7.5 * 1024 * 1024, txnOperationsMax: 1100 },
+  ));
+
+test("the quota refuses puts until keys are deleted", () =>
+  withEtcd(
+    1,
+    async (client) => {
+      const value = "v".repeat(600);
+      await put(client, "a", value);
+      await expect(put(client, "b", value)).rejects.toThrow("database space exceeded");
+      await expect(txn(client, { then: [opTxn({ then: [opPut("b", value)] })] })).rejects.toThrow(
+        "database space exceeded",
+      );
+      await txn(client, { then: [opDelete("a")] });
+      await put(client, "b", value);
+      expect(await post(client, "maintenance/status")).toMatchObject({
+        dbSizeQuota: "1000",
+        version: "3.6.5",
+        storageVersion: "3.6.0",
+      });
+    },
+    { quotaBytes: 1000 },
   ));

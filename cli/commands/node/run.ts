@@ -150,6 +150,7 @@ function settingsOf(values: NodeValues, options: TypedAlone, join: Joined): Node
       peerUrls: values.etcdPeerUrls,
       requestBytesMax: values.etcdMaxRequestBytes,
       txnOperationsMax: values.etcdMaxTxnOps,
+      quotaBytes: values.etcdQuota,
       learnersMax: values.etcdMaxLearners,
       watchProgressMs: values.etcdProgressInterval,
       tokenTtlMs: values.etcdTokenTtl,

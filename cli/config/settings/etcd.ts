@@ -46,6 +46,17 @@ export const etcdApiSettings = {
     ),
     toml: String,
   }),
+  etcdQuota: optionalSetting({
+    key: "etcd_quota",
+    shape: { kind: "text" },
+    sample: "2GiB",
+    option: option(
+      "size",
+      byteSize,
+      "refuse etcd puts once keys and values would exceed this size (default: no quota)",
+    ),
+    toml: String,
+  }),
   etcdMaxTxnOps: optionalSetting({
     key: "etcd_max_txn_ops",
     shape: { kind: "integer" },

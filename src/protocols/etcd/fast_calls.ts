@@ -9,7 +9,7 @@ import { keyValueOf, noBytes } from "./key_values.ts";
 import { resolveLeaseIds } from "./lease_ids.ts";
 import { varintBytes, writeMessage, writeVarint } from "./proto/binary.ts";
 import { type KeyValue, RangeResponse } from "./proto/kv_messages.ts";
-import { requestOverheadBytes } from "./request_size.ts";
+import { requestOverheadBytes, fitsQuota } from "./request_size.ts";
 import type { FastCall, Reply } from "./rpc.ts";
 
 /** Where the first fields of a message lie, if it has only those. */
@@ -48,6 +48,7 @@ export function fastPut(): FastCall {
     const { store, settings } = context;
     const put = plainParts(message, 2);
     if (put === null || message.length + requestOverheadBytes > settings.requestBytesMax) return false;
+    if (!fitsQuota(context, message.length)) return false;
     try {
       store.write(
         (writer) => writePut(writer, { key: put.key, value: put.value, ifRevision: null }),

@@ -34,7 +34,7 @@ import { type Rpc, unary } from "./rpc.ts";
 import type { StoreAccess } from "./store_access.ts";
 import { runTxn } from "./txn.ts";
 import { keyValuesIn, resolveLeaseIds } from "./lease_ids.ts";
-import { checkRequestSize } from "./request_size.ts";
+import { checkRequestSize, checkQuota } from "./request_size.ts";
 import { ensureRoot } from "./permission.ts";
 
 export function kvService(): readonly Rpc[] {
@@ -54,6 +54,7 @@ export function kvService(): readonly Rpc[] {
   );
   const put = unary(["/etcdserverpb.KV/Put", "/v3/kv/put"], PutRequest, PutResponse, async (request, { context }) => {
     checkRequestSize(context.settings, request);
+    checkQuota(context, request);
     const { revision, previous } = await putKey(context.store, request);
     await resolveLeaseIds(context, [previous]);
     return { header: headerOf(context, revision), prev_kv: request.prev_kv ? previous : null };

@@ -124,7 +124,7 @@ function statusOf(context: EtcdContext): Partial<MessageOf<typeof StatusResponse
     version: etcdVersion,
     dbSize: Math.max(sizeMin, memory.values + memory.history),
     dbSizeInUse: Math.max(sizeMin, memory.values),
-    dbSizeQuota: node.spaces.byId(group)?.quotaBytes ?? 0,
+    dbSizeQuota: (node.spaces.byId(group)?.quotaBytes ?? 0) || context.settings.quotaBytes,
     storageVersion: etcdClusterVersion,
     downgradeInfo: { enabled: false, targetVersion: "" },
     leader: status.leader ?? 0,

@@ -1,6 +1,8 @@
-/** Enforces the size limit of requests that write. The limit is the same over gRPC and JSON. */
+/** Enforces the size limit and the quota of requests that write. Both are the same over gRPC and JSON. */
 import { commandCeilings } from "../../wire/mod.ts";
 import { etcdError } from "./errors.ts";
+import type { EtcdContext } from "./context.ts";
+import type { PutRequest, TxnRequest } from "./proto/kv_messages.ts";
 import type { EtcdSettings } from "./settings.ts";
 
 /** etcd measures the log entry, which adds about this much to the request. */
@@ -11,6 +13,24 @@ const fieldOverheadBytes = 3;
 export function checkRequestSize({ requestBytesMax }: EtcdSettings, request: object): void {
   if (requestOverheadBytes + sizeOf(request) > Math.min(requestBytesMax, commandCeilings.valueBytesMax))
     throw etcdError("requestTooLarge");
+}
+
+/** As in etcd, the node that receives a request checks the quota against its own copy of the store. */
+export function fitsQuota({ settings: { quotaBytes }, service: { node, group } }: EtcdContext, bytes: number): boolean {
+  return quotaBytes === 0 || bytes === 0 || !node.hosts(group) || node.view(group).bytes + bytes <= quotaBytes;
+}
+
+export function checkQuota(context: EtcdContext, request: PutRequest | TxnRequest): void {
+  if (context.settings.quotaBytes > 0 && !fitsQuota(context, bytesPutBy(request))) throw etcdError("noSpace");
+}
+
+/** A transaction counts with the larger of its branches. */
+function bytesPutBy(request: PutRequest | TxnRequest | null): number {
+  if (request === null) return 0;
+  if ("key" in request) return request.key.length + request.value.length;
+  const total = (branch: TxnRequest["success"]): number =>
+    branch.reduce((sum, operation) => sum + bytesPutBy(operation.request_put ?? operation.request_txn), 0);
+  return Math.max(total(request.success), total(request.failure));
 }
 
 function sizeOf(value: unknown): number {

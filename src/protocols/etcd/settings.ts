@@ -17,6 +17,8 @@ export interface EtcdSettings {
   readonly tokenTtlMs: number;
   /** `member add --learner` is refused once the cluster has this many learners. */
   readonly learnersMax: number;
+  /** Puts are refused once the keys and values of a space would exceed this size. 0 means no quota. Bytes. */
+  readonly quotaBytes: number;
 }
 
 /** Settings that are left out or undefined take their defaults. */
@@ -31,8 +33,19 @@ export function etcdSettings({
   watchProgressMs = 600_000,
   tokenTtlMs = 3_600_000,
   learnersMax = Infinity,
+  quotaBytes = 0,
 }: EtcdOptions = {}): EtcdSettings {
-  return { name, clientUrls, peerUrls, requestBytesMax, txnOperationsMax, watchProgressMs, tokenTtlMs, learnersMax };
+  return {
+    name,
+    clientUrls,
+    peerUrls,
+    requestBytesMax,
+    txnOperationsMax,
+    watchProgressMs,
+    tokenTtlMs,
+    learnersMax,
+    quotaBytes,
+  };
 }
 
 /** The largest gRPC message that is accepted, and the size of watch fragments. etcd adds the same overhead. Bytes. */

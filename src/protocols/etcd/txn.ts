@@ -24,7 +24,7 @@ import type { StoreAccess } from "./store_access.ts";
 import { checkTxn } from "./txn_checks.ts";
 import { comparisonOf, conditionFor, holds, type SeenKey, type SeenState } from "./txn_compare.ts";
 import { TxnPlan } from "./txn_plan.ts";
-import { checkRequestSize } from "./request_size.ts";
+import { checkRequestSize, checkQuota } from "./request_size.ts";
 
 export type TxnAnswer = Omit<TxnResponse, "header"> & { readonly revision: number };
 
@@ -35,6 +35,7 @@ export async function runTxn(context: EtcdContext, request: TxnRequest): Promise
   checkTxn(request, context.settings.txnOperationsMax);
   if (!operationsOf(request).every(({ request_range: range }) => range !== null))
     checkRequestSize(context.settings, request);
+  checkQuota(context, request);
   const { store } = context;
   const direct = directly(request, storeLimitOf(context));
   if (direct === null) return decideAndRun(context, request);

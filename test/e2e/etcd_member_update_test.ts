@@ -1,0 +1,37 @@
+/** Moves a member to another address with `member update`, over real connections. */
+import { join } from "node:path";
+import { expect, test } from "bun:test";
+import { type NodeHandle, startNode } from "../../src/mod.ts";
+import { post } from "../etcd/more_calls.ts";
+import { freePorts } from "../helpers/free_port.ts";
+import { inTempDirectory } from "../helpers/temp_directory.ts";
+import { until } from "../helpers/until.ts";
+
+test("a running member follows a peer to its updated URL", () =>
+  inTempDirectory(async (directory) => {
+    const [etcd1 = 0, etcd2 = 0, ...ports] = await freePorts(7);
+    const [peer1, service1, peer2 = "", service2, moved = ""] = ports.map((port) => `127.0.0.1:${port}`);
+    const start = (id: number, peer: string): Promise<NodeHandle> =>
+      startNode({
+        id,
+        servers: `1,${peer1},${service1};2,${peer},${service2}`,
+        data: join(directory, String(id)),
+        etcdPort: id === 1 ? etcd1 : etcd2,
+        etcd: { name: `infra${id}` },
+      });
+    const first = { url: `http://127.0.0.1:${etcd1}` };
+    const hasQuorum = async (): Promise<boolean> => "header" in (await post(first, "kv/put", { key: "YQ==" }));
+    const nodes = [await start(1, peer2), await start(2, peer2)];
+    try {
+      await until("the cluster has a quorum", hasQuorum);
+      const peerURLs = [`http://${moved}`];
+      expect(await post(first, "cluster/member/update", { ID: 2, peerURLs })).toMatchObject({
+        members: [{ name: "infra1" }, { peerURLs }],
+      });
+      await nodes.pop()?.stop();
+      nodes.push(await start(2, moved));
+      await until("the cluster has a quorum again", hasQuorum);
+    } finally {
+      await Promise.all(nodes.map((node) => node.stop()));
+    }
+  }));
