@@ -46,7 +46,10 @@ export function formatHostPort({ host, port }: HostPort): string {
 export function withDefaultPort(address: string, port: number): string {
   const text = address.trim().replace(/\/$/, "");
   if (/^(?:\w+:\/\/)?(?:[^:/]+|\[.*\])$/.test(text)) return `${text}:${port}`;
-  return !readEndpoint(text).ok && URL.canParse(`http://[${text}]`) ? `[${text}]:${port}` : text;
+  // `::1:5001` has always meant host and port. A short last group is taken as part of the address.
+  return !(/:\d{4,5}$/.test(text) && readEndpoint(text).ok) && URL.canParse(`http://[${text}]`)
+    ? `[${text}]:${port}`
+    : text;
 }
 
 /** The list that {@link parseServers} reads back as the same servers. */

@@ -16,7 +16,7 @@ export class Host {
   /** Everything that the node has printed since its last start. */
   log = "";
   private node: ChildProcess | null = null;
-  private readonly options: { readonly cwd: string; readonly env: Record<string, string> };
+  readonly options: { readonly cwd: string; readonly env: Record<string, string> };
 
   /** `enter` is a command prefix that runs a program on this host. */
   constructor(

@@ -43,7 +43,9 @@ test("a secure demo takes one command, and all others find its certificates", as
 /** The commands of a section of the manual, without their comments. */
 function commandsUnder(title: string): readonly string[] {
   const section = manual.split(/^## /m).find((part) => part.startsWith(title)) ?? "";
-  return [...section.matchAll(/^ {4}(.+)$/gm)].map(([, line = ""]) => line.replace(/ +# .*$/, ""));
+  return [...section.matchAll(/```sh\n([^]*?)\n```/g)]
+    .flatMap(([, block = ""]) => block.split("\n"))
+    .map((line) => line.replace(/ +# .*$/, ""));
 }
 
 test("the manual makes a secure cluster of three nodes in five commands", async () => {
@@ -55,7 +57,7 @@ test("the manual makes a secure cluster of three nodes in five commands", async 
         (_, id: string) => `127.0.0.1:${ports[Number(id) - 1]},127.0.0.1:${ports[Number(id) + 2]}`,
       )
       .replace(/10\.0\.0\.(\d):5001/g, (_, id: string) => `127.0.0.1:${ports[Number(id) + 2]}`);
-  const lines = commandsUnder("Three machines in five commands").map(places);
+  const lines = commandsUnder("Set up three nodes").map(places);
   expect(lines.filter((line) => /^proa (cert (ca|node)|node)/.test(line)).length).toBe(5);
   const script = lines.map((line) => {
     if (line.startsWith("proa node start")) return `${line} >>log 2>&1 & pids="$pids $!"`;

@@ -11,6 +11,9 @@ import { until } from "./until.ts";
 
 export const credentials = { AWS_ACCESS_KEY_ID: "test", AWS_SECRET_ACCESS_KEY: "test-secret" };
 
+export const weedFlags =
+  "-dir=. -ip=127.0.0.1 -s3 -s3.config=s3.json -s3.port.iceberg=0 -master.peers=none -master.telemetry=false -master.volumeSizeLimitMB=64 -volume.max=20";
+
 /** Runs SeaweedFS on loopback, with the bucket `backups`. */
 export function withBucket(use: (endpoint: string) => Promise<void>): Promise<void> {
   return inTempDirectory(async (cwd) => {
@@ -22,10 +25,8 @@ export function withBucket(use: (endpoint: string) => Promise<void>): Promise<vo
       `-${name}.port=${ports[2 * at]}`,
       `-${name}.port.grpc=${ports[2 * at + 1]}`,
     ]);
-    const flags =
-      "-dir=. -ip=127.0.0.1 -s3 -s3.config=s3.json -s3.port.iceberg=0 -master.peers=none -master.telemetry=false -master.volumeSizeLimitMB=64 -volume.max=20";
     const options = { cwd, env: { PATH: process.env["PATH"] } };
-    const weed = spawn("weed", ["server", ...flags.split(" "), ...listen], { ...options, stdio: "ignore" });
+    const weed = spawn("weed", ["server", ...weedFlags.split(" "), ...listen], { ...options, stdio: "ignore" });
     const exited = once(weed, "exit");
     try {
       const endpoint = `http://127.0.0.1:${ports[0]}`;

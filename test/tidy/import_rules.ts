@@ -164,6 +164,7 @@ function problemOfTest(from: string, item: Import): string | null {
   }
   if (target !== null || specifier.startsWith("node:")) return null;
   if (specifier === "zod" && from.startsWith("test/client/")) return null;
+  if (specifier === "yaml" && from === "test/long/hosts_test.ts") return null;
   if (specifier === "typescript" && from.startsWith("test/tidy")) return null;
   if (["@grpc/grpc-js", "protobufjs"].includes(specifier) && from.startsWith("test/conformance/")) return null;
   if (specifier === "playwright-core" && /^test\/e2e\/(browser|ui_test)\.ts$/.test(from)) return null;

@@ -7,31 +7,25 @@ import { parseServers } from "../../../src/local/server_list.ts";
 /** Until when certificates may hold: authorities of operating systems end no later. */
 const daysMax = 36_500;
 
-const dir = optionOr("directory", pathText, "tls", "where the authority is, and certificates and keys are written");
+const dir = optionOr("directory", pathText, "tls", "the directory with the CA, and for the new files");
 const signing = {
   dir,
-  ca: option("file", pathText, "the certificate of the authority that signs; ca.crt in the directory unless given"),
-  caKey: option("file", pathText, "its private key; ca.key in the directory unless given"),
-  days: optionOr(
-    "number",
-    integer(1, daysMax),
-    "365",
-    "for how many days the certificate holds, at most as long as its authority",
-  ),
+  ca: option("file", pathText, "the CA certificate; defaults to ca.crt in the directory"),
+  caKey: option("file", pathText, "the CA's private key; defaults to ca.key in the directory"),
+  days: optionOr("number", integer(1, daysMax), "365", "the lifetime in days, limited by that of the CA"),
 } as const;
 
 const ca = command({
   path: ["cert", "ca"],
-  summary: "Make an authority, which signs the certificates of a cluster",
+  summary: "Create a certificate authority (CA)",
   description:
-    "Writes ca.crt, which every node and client needs, and ca.key, which only this command and its neighbours need: whoever has it can pass for any node and any user. " +
-    "With --renew a new authority takes the place of the old one, whose certificate stays in ca.crt: give that file to all first, then make all certificates anew.",
+    "Writes ca.crt, which all nodes and clients need, and ca.key, which can impersonate any node or user. With --renew, the old certificate stays in ca.crt: distribute that file first, then reissue all certificates.",
   args: {},
   options: {
     dir,
-    name: optionOr("name", text, "proa", "what the authority is called in the certificates that it signs"),
-    days: optionOr("number", integer(1, daysMax), "3650", "for how many days it may sign, and be trusted"),
-    renew: flag("put a new authority beside the one that is there"),
+    name: optionOr("name", text, "proa", "the common name of the CA"),
+    days: optionOr("number", integer(1, daysMax), "3650", "the lifetime in days"),
+    renew: flag("replace the CA, and keep trusting the old one"),
   },
   examples: [
     { command: "proa cert ca", does: "tls/ca.crt and tls/ca.key" },
@@ -42,22 +36,17 @@ const ca = command({
 
 const node = command({
   path: ["cert", "node"],
-  summary: "Make certificates for nodes",
+  summary: "Issue node certificates",
   description:
-    "Each names the hosts by which other nodes and clients reach the node, and localhost. Give every node its own files and ca.crt, in one directory. Files that are there are replaced, " +
-    "and nodes that use them notice by themselves.",
+    "Each certificate covers the node's host names and localhost. Copy a node's files and ca.crt into one directory on its host. Existing files are replaced, and running nodes reload them.",
   args: { hosts: rest(text, "the host names and addresses of one node") },
   options: {
     ...signing,
-    servers: option(
-      "list",
-      parseServers,
-      "instead: all nodes, as proa node start takes them; one certificate for each",
-    ),
+    servers: option("list", parseServers, "issue one certificate for each node in this server list"),
     name: option(
       "name",
       text,
-      "how the node and its files are called; node-1 for node 1 of --servers, else the first host",
+      "the common name and file name; defaults to node-ID with --servers, otherwise the first host",
     ),
   },
   examples: [
@@ -72,15 +61,15 @@ const node = command({
 
 const client = command({
   path: ["cert", "client"],
-  summary: "Make a certificate for a client",
+  summary: "Issue a client certificate",
   description: "Its common name is the name of the user, where the cluster has users: see docs/operating/users.md.",
-  args: { name: required(text, "the user or program that shows it") },
+  args: { name: required(text, "the user name") },
   options: signing,
   examples: [
     { command: "proa cert client ada", does: "tls/ada.crt and tls/ada.key" },
     {
       command: "proa kv get greeting --cert tls/ada.crt -e 10.0.0.1:5001",
-      does: "use it; the key and the authority lie beside it",
+      does: "the key and the CA are found next to the certificate",
     },
   ],
   run: async ({ args, options }, context) => (await import("./issue.ts")).makeClientFiles(args.name, options, context),
@@ -88,15 +77,14 @@ const client = command({
 
 const show = command({
   path: ["cert", "show"],
-  summary: "Say what certificates are for, and until when they hold",
+  summary: "Show and verify certificates",
   description:
-    "Takes files, and endpoints of running nodes, whose certificates it asks for. Says what is wrong with one, and then exits with 8: when it has expired, when its key or its authority, " +
-    "as --key and --ca name them or as they lie beside it, belong to another one.",
+    "Takes files or endpoints of running nodes. Exits with 8 if a certificate has expired, or does not match its key or CA.",
   args: { certificates: rest(text, "files, or endpoints as host:port") },
   options: {
-    dir: optionOr("directory", pathText, "tls", "where all certificates are shown, if none is named"),
-    ca: option("file", pathText, "the authorities that count"),
-    key: option("file", pathText, "the private key that is to belong to the certificate"),
+    dir: optionOr("directory", pathText, "tls", "the directory to list if no certificate is named"),
+    ca: option("file", pathText, "the trusted CAs"),
+    key: option("file", pathText, "the private key to check against the certificate"),
   },
   examples: [
     { command: "proa cert show", does: "all in the directory tls" },

@@ -3,6 +3,7 @@ import { joinTokenPrefix, parseJoinToken } from "../../../src/auth/join_token.ts
 import { readContexts } from "../../../src/client/contexts.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
 import type { Logger } from "../../../src/lib/logger.ts";
+import { quoteWord } from "../../../src/lib/shell_quote.ts";
 import { certificateLifetimeMsDefault } from "../../../src/net/tls/member_certificate.ts";
 import type { AdministratorAccess, ManagedOptions } from "../../../src/server/managed/options.ts";
 import { saveContext } from "../../client/contexts.ts";
@@ -37,7 +38,7 @@ export function managedOptions(
     onInitialized({ text, id, caFingerprint }, endpoint) {
       logger.log("info", "cluster initialized with TLS and users", { token_id: id });
       if (caFingerprint === null) return; // the operator has the pre-shared token already
-      const join = `proa node start --join ${endpoint.replace(/^([^[]*):5001$/, "$1")} --token ${text}`;
+      const join = `proa node start --join ${quoteWord(endpoint.replace(/:5001$/, ""))} --token ${text}`;
       output.result(
         { token: text, token_id: id, endpoint },
         () => `To add a host within the next 24 hours, run there:\n\n  ${join}\n\n`,

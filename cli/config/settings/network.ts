@@ -17,12 +17,9 @@ export const networkSettings = {
     key: "transport.kind",
     shape: { kind: "choice", words: transportKinds },
     sample: "tcp",
-    option: option(
-      "kind",
-      choice(...transportKinds),
-      "what carries the messages between nodes: tcp or udp; the same on all nodes",
-      { defaultText: "tcp" },
-    ),
+    option: option("kind", choice(...transportKinds), "the peer transport, tcp or udp; must be the same on all nodes", {
+      defaultText: "tcp",
+    }),
     toml: (value) => value,
   }),
   mtu: optionalSetting({
@@ -51,11 +48,7 @@ export const networkSettings = {
     key: "tls.cert",
     shape: { kind: "path" },
     sample: "./tls/node-1.crt",
-    option: option(
-      "file",
-      pathText,
-      "the certificate of this node, as proa cert node makes it; makes both ports speak TLS, see docs/operating/tls.md",
-    ),
+    option: option("file", pathText, "this node's certificate; enables TLS on all ports, see docs/operating/tls.md"),
     toml: (value) => value,
   }),
   key: optionalSetting({
@@ -72,7 +65,7 @@ export const networkSettings = {
     option: option(
       "file",
       pathText,
-      "the authority that signs the certificates of nodes and clients; ca.crt beside the certificate unless given",
+      "the CAs of node and client certificates; defaults to ca.crt next to the certificate",
     ),
     toml: (value) => value,
   }),
@@ -83,7 +76,7 @@ export const networkSettings = {
     option: option(
       "mode",
       choice(...tlsModes),
-      "with --cert, whether clients and nodes without TLS are served, too, while a cluster changes to it: both; required unless given",
+      "with --cert: required (the default), or both to also accept plaintext during a migration",
     ),
     toml: (value) => value,
   }),
@@ -94,7 +87,7 @@ export const networkSettings = {
     option: option(
       "need",
       choice(...certificateNeeds),
-      "with --cert, whether clients must show a certificate of the authority: optional; required unless given",
+      "whether clients need a certificate: required (the default with --cert) or optional (the default with --init or a token)",
     ),
     toml: (value) => value,
   }),

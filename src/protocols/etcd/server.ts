@@ -171,5 +171,6 @@ function admit(context: ServiceContext, client: ClientConnection, check: () => v
 }
 
 function refusalOf(error: ProaError | null): { readonly code: number; readonly message: string } | null {
-  return error === null ? null : { code: grpcCodes.permissionDenied, message: `etcdserver: ${error.message}` };
+  const code = error?.code === "NO_LEADER" ? grpcCodes.unavailable : grpcCodes.permissionDenied;
+  return error === null ? null : { code, message: `etcdserver: ${error.message}` };
 }

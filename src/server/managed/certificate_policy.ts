@@ -1,7 +1,10 @@
 /** Decides which valid certificates of the cluster's own CA a managed node accepts. The membership is the revocation list. */
+import { ProaError } from "../../lib/errors.ts";
 import type { ClientCertificate, ClientConnection } from "../../net/http/client_connection.ts";
 import { type MemberName, memberNamedBy } from "../../net/tls/member_certificate.ts";
 import type { Node } from "../../node/mod.ts";
+import { unauthorized } from "../../service/access/access_errors.ts";
+import { caRecord } from "../../service/join/join_records.ts";
 
 export class CertificatePolicy {
   private removed: readonly number[] = [];
@@ -19,16 +22,19 @@ export class CertificatePolicy {
   }
 
   /** Why a client is rejected on the service port or the etcd port; null if it may go on to authenticate. */
-  clientProblem({ certificate, certificateProblem }: ClientConnection): string | null {
-    if (certificate !== null) {
-      const member = memberNamedBy(certificate);
-      return member === null ? null : this.memberProblem(member);
-    }
-    if (certificateProblem !== null) return certificateProblem;
-    // Also covers a node that has not yet applied the entry that enables users.
-    return this.node().rules(0).enabled
-      ? null
-      : "a client certificate is required while users are not enabled on this node";
+  clientProblem({ certificate, certificateProblem }: ClientConnection, path: string): ProaError | null {
+    const member = certificate === null ? null : memberNamedBy(certificate);
+    const problem = member === null ? certificateProblem : this.memberProblem(member);
+    const hint = "use a current client certificate: see docs/start/cluster.md";
+    if (problem !== null) return unauthorized(problem, hint);
+    const node = this.node();
+    if (member !== null || node.rules(0).enabled || (certificate !== null && path === "/api/status")) return null;
+    // Users are enabled by the entry that stores the CA. Until then this node cannot authorize; clients try another one.
+    if (node.records.get(caRecord) === null)
+      return new ProaError("NO_LEADER", `Node ${node.id} is still catching up with the cluster`);
+    return certificate === null
+      ? unauthorized("a client certificate is required while users are disabled", hint)
+      : null;
   }
 
   private memberProblem({ id, clusterId }: MemberName): string | null {

@@ -10,6 +10,7 @@ import { portError } from "../../lib/listen_errors.ts";
 import type { HostPort } from "../../local/server_list.ts";
 import type { ClientMaterial } from "../../net/tls/credentials.ts";
 import { parseCertificate } from "../../net/tls/inspect.ts";
+import { certificateLifetimeMsDefault, validFor } from "../../net/tls/member_certificate.ts";
 import { fetchOnce } from "../../runtime/fetch_once.ts";
 import { type JoinOffer, joinOffer } from "../../service/join/messages.ts";
 import { newAuthority } from "./pki_directory.ts";
@@ -98,7 +99,14 @@ export async function announceEmpty(
   advertised: string,
   token: JoinToken,
 ): Promise<() => Promise<void>> {
-  const server = createServer(await newAuthority("a proa node that waits to join"), ({ url, headers }, response) => {
+  const { issueCertificate } = await import("../../net/tls/issue.ts");
+  const subject = { commonName: "a node that waits to join" };
+  const pair = await issueCertificate(await newAuthority("temporary"), {
+    kind: "node",
+    subject,
+    validity: validFor(certificateLifetimeMsDefault),
+  });
+  const server = createServer(pair, ({ url, headers }, response) => {
     const body = JSON.stringify({ empty: emptinessProof(token, advertised, String(headers["x-proa-nonce"])) });
     response.writeHead(url === "/livez" ? 200 : 503, { connection: "close", "content-length": body.length }).end(body);
   });

@@ -105,6 +105,7 @@ async function joinCluster(
       if (typeof result !== "string") return { ...result, ca: offer.ca };
       reason = result;
     } else if (rejection !== undefined) throw rejection.error;
+    reason = reason.replace(/ within \d+ ms/g, ""); // differs with each attempt
     if (reason !== reported) logger.log("warn", "waiting to join the cluster", { reason });
     reported = reason;
   }

@@ -79,10 +79,10 @@ export class Upkeep {
         if (!member.wantsPromotion) return true;
         if (node.status(0).members.learners.includes(id)) {
           await changeMembers(call, { request: { kind: "promote", id }, plan: false });
-          this.logger.log("info", `node ${id} has caught up and is a voter`);
         }
         if (inheritedSpaces(records, service) !== null) await finishReplacement(call, service);
         pki.writeMember({ ...member, wantsPromotion: false });
+        this.logger.log("info", `node ${id} has caught up and is a voter`);
         return true;
       },
     };

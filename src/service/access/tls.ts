@@ -19,7 +19,7 @@ export interface ServiceTls {
   readonly acceptsPlain: boolean;
   readonly needsCertificate: boolean;
   /** Further reasons to reject a client, such as the certificate of a removed node. */
-  readonly clientProblem?: ((client: ClientConnection) => string | null) | undefined;
+  readonly clientProblem?: ((client: ClientConnection, path: string) => ProaError | null) | undefined;
   readonly certificates?: () => readonly ShownCertificate[];
 }
 
@@ -39,8 +39,8 @@ export function checkClient(client: ClientConnection, path: string, tls: Service
     );
   }
   if (openPaths.has(path)) return;
-  const problem = tls.clientProblem?.(client) ?? null;
-  if (problem !== null) throw unauthorized(problem, "use a current client certificate: see docs/start/cluster.md");
+  const problem = tls.clientProblem?.(client, path) ?? null;
+  if (problem !== null) throw problem;
   if (!tls.needsCertificate || client.certificate !== null) return;
   if (client.certificateProblem !== null)
     throw unauthorized(

@@ -72,12 +72,14 @@ export const postJoinTokens: Handler = async (exchange) => {
 };
 
 export function isJoinTokenPath(path: string): boolean {
-  return /^\/v1\/join\/tokens\/\w{1,12}$/.test(path);
+  return /^\/v1\/join\/tokens\/[^/]+$/.test(path);
 }
 
 export const deleteJoinToken: Handler = async (exchange) => {
   parseQuery(exchange.target.query, []);
   const id = exchange.target.path.slice("/v1/join/tokens/".length);
+  // Keeps a whole token, sent by mistake, out of the audit log.
+  if (id.length > 12) throw invalidRequest("revoke the join token", "the path must end in the id of the token");
   await revokeToken(exchange, id);
   return jsonResponse(exchange.context, { status: 200 }, { revoked: id });
 };

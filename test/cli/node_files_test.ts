@@ -1,0 +1,54 @@
+/** The small files in a data directory, as version 0.2.0 writes them, and the addresses that `node start` accepts. */
+import { expect, test } from "bun:test";
+import { join } from "node:path";
+import { rememberedJoin } from "../../cli/commands/node/join.ts";
+import { type NodeSettingValues, nodeSettings, type NodeValues } from "../../cli/config/node_settings.ts";
+import { inheritSettings } from "../../cli/config/remembered.ts";
+import { resolveNode } from "../../cli/config/resolve.ts";
+import { managedMember } from "../../src/server/managed/start.ts";
+import { writeStateFile } from "../../src/server/state_files.ts";
+import { readIdentity } from "../../src/storage/mod.ts";
+import { inTempDirectory } from "../helpers/temp_directory.ts";
+
+const clusterId = "0123456789abcdef".repeat(2);
+const self = '{"id":2,"replicate":"b:4001","service":"b:5001"}';
+const samples = {
+  "identity.json": `{"format":2,"cluster_id":"${clusterId}","cluster":"proa","node_id":2,"directory_number":7}`,
+  "security.json":
+    '{"format":1,"settings":{"tls.cert":"/n.crt","tls.mode":"both","listen_service":"127.0.0.1","transport.kind":"tcp"}}',
+  "joining.json": `{"cluster":"proa","cluster_id":"${clusterId}","servers":[${self}]}`,
+  "pki/member.json": `{"format":1,"cluster":"proa","clusterId":"${clusterId}","self":${self},"seeds":[],"wantsPromotion":false}`,
+};
+
+test("a restart reads the stored membership and inherits security settings", () =>
+  inTempDirectory((data) => {
+    for (const [name, text] of Object.entries(samples)) writeStateFile(join(data, name), text);
+    expect([managedMember(data)?.self.service, rememberedJoin(data)?.servers[0]?.id]).toEqual(["b:5001", 2]);
+    const restart = (typed: Partial<NodeSettingValues>): NodeValues =>
+      resolveNode({ typed: { data, ...typed }, env: {}, file: null, ownerOf: readIdentity, inherit: inheritSettings });
+    const { cert, tls, listenService } = restart({});
+    expect([cert, tls, listenService?.host]).toEqual(["/n.crt", "both", "127.0.0.1"]);
+    expect([restart({ cert: "/n.crt" }).tls, restart({ insecure: true }).cert]).toEqual([undefined, undefined]);
+    expect(() => restart({ transport: "udp" })).toThrow("Cannot switch to UDP");
+    writeStateFile(join(data, "security.json"), "{");
+    expect(() => restart({})).toThrow("is damaged");
+  }));
+
+test("--join and --advertise take hosts without ports", () => {
+  const { join: joinSetting, advertise } = nodeSettings;
+  expect(joinSetting.option.read(["Host-A, https://b/;c:7 [::1] fd00::1:2"])).toEqual([
+    "host-a:5001",
+    "b:5001",
+    "c:7",
+    "[::1]:5001",
+    "[fd00::1:2]:5001",
+  ]);
+  const advertised = (text: string): unknown => advertise.toml(advertise.option.read([text]));
+  expect([" A ", "a:4002", "a,b:443", "::1"].map(advertised)).toEqual([
+    "a:4001,a:5001",
+    "a:4002,a:5002",
+    "a:4001,b:443",
+    "[::1]:4001,[::1]:5001",
+  ]);
+  expect(() => advertised("0.0.0.0")).toThrow("--listen");
+});

@@ -1,0 +1,208 @@
+/** Runs the commands of docs/start/cluster.md, the Kubernetes manifest and the Compose file on separate hosts. */
+import { expect } from "bun:test";
+import { cpSync, readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { parse, parseAllDocuments } from "yaml";
+import type { Host } from "../e2e/host.ts";
+import { credentials, weedFlags } from "../helpers/s3_server.ts";
+import { until } from "../helpers/until.ts";
+import { hostsTest } from "./host_network.ts";
+
+const read = (path: string): string => readFileSync(new URL(`../../${path}`, import.meta.url), "utf8");
+const manifest = read("deploy/kubernetes/proa.yaml");
+const preShared = "0123456789abcdef".repeat(4);
+
+/** The console blocks of a section of the page. */
+function blocksOf(title: string): readonly string[] {
+  const section = read("docs/start/cluster.md")
+    .split(/^## /m)
+    .find((part) => part.startsWith(title));
+  return [...(section ?? "").matchAll(/```console\n([^]*?)```/g)].map(([, block = ""]) => block);
+}
+
+/** Types each command on the host that its prompt names, and compares the output where the page shows all of it. */
+async function follow(blocks: readonly string[], hostOf: (name: string) => Host): Promise<void> {
+  const steps = [...blocks.join("").matchAll(/^(host-.)\$ (.*)\n((?:(?!host-.\$).*\n)*)/gm)];
+  expect(steps.length).toBeGreaterThan(0);
+  let token = "";
+  for (const [, name = "", typed = "", shown = ""] of steps) {
+    const [host, line] = [hostOf(name), typed.replace("$TOKEN", token)];
+    if (line.startsWith("proa node start")) await host.start(line);
+    else if (line === "proa token create") token = await host.ok(line);
+    else expect(await host.ok(line)).toContain(shown.trim());
+    if (line.includes("--init")) token = await host.token();
+  }
+}
+
+/** Runs an S3 server with the bucket `backups`, until the files of the host are deleted. */
+async function serveBucket(storage: Host): Promise<void> {
+  const { AWS_ACCESS_KEY_ID: accessKey, AWS_SECRET_ACCESS_KEY: secretKey } = credentials;
+  const identities = [{ name: "test", credentials: [{ accessKey, secretKey }], actions: ["Admin"] }];
+  writeFileSync(join(storage.home, "s3.json"), JSON.stringify({ identities }));
+  void storage.run(
+    `timeout -s KILL 240 unshare --pid --fork --kill-child sh -c 'weed server ${weedFlags} -ip.bind=0.0.0.0 & while [ -e s3.json ]; do sleep 0.2; done'`,
+  );
+  const create = `curl -sf -X PUT --aws-sigv4 aws:amz:us-east-1:s3 --user ${accessKey}:${secretKey} storage:8333/backups`;
+  await until("the bucket", async () => (await storage.run(create)).status === 0);
+}
+
+hostsTest(
+  "the manual creates a cluster, replaces a host under writes, and restores all hosts",
+  ["weed"],
+  ["host-a", "host-b", "host-c", "client", "storage"],
+  async (host) => {
+    const [a, b, c, client] = [host("host-a"), host("host-b"), host("host-c"), host("client")];
+    for (const { options } of [a, b, c]) Object.assign(options.env, credentials);
+    await follow(blocksOf("Create the cluster"), host);
+    expect(await b.ok("proa cluster members")).toContain("host-c:4001");
+    await b.ok(
+      "proa space create everywhere && proa space create pinned --voters 1,2,3 && proa put a 1 --space pinned",
+    );
+    await b.ok("proa user add ada:password --role root");
+    cpSync(join(b.home, ".local/state/proa/node/pki/ca.crt"), join(client.home, "ca.crt"));
+    await client.fails("proa get greeting -e host-b:5001", 8, "TLS only");
+    await client.fails("proa get greeting -e host-b:5001 --ca ca.crt", 8, "users");
+    await client.ok("proa context add prod -e host-a:5001,host-b:5001,host-c:5001 --ca ca.crt --user ada:password");
+
+    const writing = client.ok("until [ -e stop ]; do proa kv incr counter || exit; done");
+    await until("a write", async () => (await b.run("proa get counter")).status === 0);
+    await a.wipe();
+    await follow(blocksOf("Replace a host"), host).finally(() => writeFileSync(join(client.home, "stop"), ""));
+    const acknowledged = String((await writing).split("\n").length);
+    expect(await a.ok("proa get counter")).toBe(acknowledged);
+    for (const space of ["everywhere", "pinned"])
+      await until(space, async () =>
+        (await b.ok(`proa node status --space ${space} --json`)).includes('"voters":[2,3,4]'),
+      );
+
+    const restore = blocksOf("Restore after");
+    await serveBucket(host("storage"));
+    await follow(restore.slice(0, 1), host);
+    await until("a backup", async () => (await b.ok("proa snapshot status --json")).includes('"state":"ok"'));
+    await Promise.all([a, b, c].map((each) => each.wipe()));
+    await follow(restore.slice(1), host);
+    expect(await client.ok("proa get counter")).toBe(acknowledged);
+    expect(await client.ok("proa get a --space pinned")).toBe("1");
+  },
+);
+
+hostsTest(
+  "kube-apiserver accepts the manifest",
+  ["kube-apiserver", "kubectl", "etcd", "openssl"],
+  ["control"],
+  async (host) => {
+    const control = host("control");
+    writeFileSync(join(control.home, "proa.yaml"), manifest);
+    writeFileSync(
+      join(control.home, "test.sh"),
+      `
+    openssl genrsa -out sa.key 2048; echo secret,admin,1,system:masters > tokens.csv
+    etcd >etcd.log 2>&1 &
+    kube-apiserver --etcd-servers http://127.0.0.1:2379 --cert-dir certs --token-auth-file tokens.csv \\
+      --advertise-address 10.77.0.1 --service-cluster-ip-range 10.96.0.0/24 --service-account-issuer https://control \\
+      --service-account-key-file sa.key --service-account-signing-key-file sa.key >api.log 2>&1 &
+    until curl -skf -H 'Authorization: Bearer secret' https://127.0.0.1:6443/readyz >/dev/null; do kill -0 $!; sleep 0.5; done
+    k="kubectl --server https://127.0.0.1:6443 --insecure-skip-tls-verify --token secret --warnings-as-errors"
+    $k create namespace test >&2; $k label namespace test pod-security.kubernetes.io/warn=restricted >&2
+    $k apply -n test --validate=strict -f proa.yaml`,
+    );
+    const created = await control.ok("timeout -s KILL 200 unshare --pid --fork --kill-child sh -e test.sh");
+    expect(created.split("\n")).toEqual(
+      ["service/proa-peers", "service/proa", "poddisruptionbudget.policy/proa", "statefulset.apps/proa"].map(
+        (name) => `${name} created`,
+      ),
+    );
+  },
+);
+
+interface Container extends Record<
+  "livenessProbe" | "readinessProbe",
+  { httpGet: { scheme: string; port: number; path: string } }
+> {
+  args: string[];
+  env: { name: string; value?: string; valueFrom?: { fieldRef: { fieldPath: string } } }[];
+}
+
+const podName = (ordinal: number): string => `proa-${ordinal}.proa-peers.test.svc.cluster.local`;
+
+hostsTest(
+  "a pod that lost its volume rejoins and never creates a second cluster",
+  [],
+  [0, 1, 2].map(podName),
+  async (host) => {
+    const set = parseAllDocuments(manifest).at(-1)?.toJS() as {
+      spec: { template: { spec: { containers: [Container] } } };
+    };
+    const [{ args, env, livenessProbe, readinessProbe }] = set.spec.template.spec.containers;
+    const pod = (ordinal: number): Host => host(podName(ordinal));
+    const start = async (ordinal: number, text?: string): Promise<void> => {
+      const values: Record<string, string> = { "metadata.name": `proa-${ordinal}`, "metadata.namespace": "test" };
+      const expand = (word: string): string => word.replace(/\$\((.*?)\)/g, (all, name: string) => values[name] ?? all);
+      for (const { name, value, valueFrom } of env)
+        values[name] = expand(value ?? `$(${valueFrom?.fieldRef.fieldPath})`);
+      await pod(ordinal).ok(
+        `mkdir -p run/secrets/proa data/lost+found && printf ${preShared} > run/secrets/proa/token`,
+      );
+      await pod(ordinal).start(`proa ${args.map(expand).join(" ").replaceAll("=/", "=/mnt/")}`, text);
+    };
+    const probes = (): Promise<string[]> =>
+      Promise.all(
+        [livenessProbe, readinessProbe].map(({ httpGet: { scheme, port, path } }) =>
+          pod(1).ok(`curl -sk -o /dev/null -w '%{http_code}' ${scheme}://10.77.0.1:${port}${path}`),
+        ),
+      );
+
+    await Promise.all([0, 1, 2].map((ordinal) => start(ordinal)));
+    await pod(0).ok("proa wait members 1,2,3 && proa put greeting hello");
+    await pod(1).ok("proa get greeting && proa node stop --data data");
+    expect(await probes()).toEqual(["200", "200"]);
+
+    await Promise.all([pod(0).wipe(), pod(1).kill(), pod(2).kill()]);
+    await start(0, "waiting to join");
+    expect(await probes()).toEqual(["200", "503"]);
+    await start(1);
+    expect(
+      await pod(1).ok(
+        `proa get greeting --consistency stale -e ${podName(0)}:5001,${podName(1)}:5001 --cert data/pki/root.crt`,
+      ),
+    ).toBe("hello");
+    await start(2);
+    await pod(0).logs("node 4 has caught up");
+    const viaService = "--resolve proa:5001:10.77.0.1 --cacert ca.crt --cert root.crt --key root.key https://proa:5001";
+    await until(
+      "the Service name",
+      async () => (await pod(0).run(`cd data/pki && curl -s ${viaService}/v1/kv/greeting`)).stdout === "hello",
+    );
+  },
+);
+
+interface Service {
+  command: string[];
+  environment: Record<string, string>;
+  healthcheck: { test: string[] };
+}
+
+const { services } = parse(read("deploy/compose/compose.yaml"), { merge: true }) as {
+  services: Record<string, Service>;
+};
+
+hostsTest(
+  "the Compose services form a cluster and pass their health checks",
+  [],
+  Object.keys(services),
+  async (host) => {
+    const line = (words: readonly string[]): string =>
+      words
+        .join(" ")
+        .replaceAll("=/", "=/mnt/")
+        .replace(/\$\{PROA_JOIN_TOKEN.*?\}/, preShared);
+    await Promise.all(
+      Object.entries(services).map(([name, { command, environment }]) =>
+        host(name).start(line([...Object.entries(environment).map((pair) => pair.join("=")), "proa", ...command])),
+      ),
+    );
+    expect(await host("proa-1").ok("proa wait members 1,2,3")).toBe("voters 1,2,3");
+    for (const [name, { healthcheck }] of Object.entries(services))
+      await host(name).ok(line(healthcheck.test.slice(1)));
+  },
+);
