@@ -1,7 +1,7 @@
 /**
  * Decides which peers the transport connects to. The log alone is not enough: a node that is joining, or that was down
  * while members were added, has an old configuration that may not list the leader, and only the leader can update it.
- * While a node knows no leader, it therefore asks the nodes that it does know for their addresses.
+ * While a node has no address of a leader, it therefore asks the nodes that it does know for their addresses.
  */
 import { ProaError } from "../lib/errors.ts";
 import { clusterViewIn } from "../local/node_view.ts";
@@ -38,7 +38,8 @@ export class PeerDiscovery {
     };
     this.cancelTimer = systemClock.at(systemClock.now() + intervalMs, () => {
       const { leader, removed } = node.view(0);
-      if (leader === null && !removed) for (const peer of this.peers) void ask(peer);
+      const isListed = node.servers.some(({ id }) => id === leader);
+      if (!isListed && !removed) for (const peer of this.peers) void ask(peer);
       this.start(http);
     });
   }
