@@ -84,6 +84,8 @@ test(
             handshake(port, { ...client, cert: pemOf(bytes) });
           for (const port of [service, replicate])
             expect(await present(withoutSubject(der, "fuzzed"), port)).toBe(true);
+          // The node must also close a connection whose client closes directly after a successful handshake.
+          for (let i = 0; i < 20; i++) expect(await present(der, service)).toBe(true);
           let presented = 0;
           await randomRounds(async (random) => {
             for (let i = 0; i < 200; i++) {

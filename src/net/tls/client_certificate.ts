@@ -15,7 +15,7 @@ export function clientOf(socket: TLSSocket): ClientConnection {
 
 function certificateOf(shown: PeerCertificate): ClientCertificate {
   const { subjectaltname = "", serialNumber, raw } = shown;
-  const { subject }: Partial<PeerCertificate> = shown; // missing if the subject is empty
+  const { subject } = shown as Partial<PeerCertificate>; // missing if the subject is empty
   return {
     commonName: valuesOf(subject?.CN)[0] ?? "",
     organizations: valuesOf(subject?.O),

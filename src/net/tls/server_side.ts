@@ -50,9 +50,16 @@ export class TlsServerSide {
 
   private shakeHands(raw: Socket, done: Unwrapped): void {
     const place = placeOf(raw);
-    this.shaking.set(place, done);
+    let secure: Socket | null = null;
+    const onSecure: Unwrapped = (socket, client) => {
+      secure = socket;
+      done(socket, client);
+    };
+    this.shaking.set(place, onSecure);
     raw.once("close", () => {
-      if (this.shaking.get(place) === done) this.shaking.delete(place);
+      if (this.shaking.get(place) === onSecure) this.shaking.delete(place);
+      // If a client closes right after its handshake, Bun closes `raw` while the TLS socket keeps the descriptor.
+      secure?.destroy();
     });
     this.server().emit("connection", raw);
   }
