@@ -11,6 +11,7 @@ import {
   validateQueries,
   commandCeilings,
 } from "../wire/mod.ts";
+import { stranger } from "./access/caller.ts";
 import { checkRules } from "./access/policy_limits.ts";
 import { groupZero } from "./group.ts";
 import type { ServiceLimits } from "./limits.ts";
@@ -32,12 +33,13 @@ export class Validator {
 
   /** Why `request` is invalid at feature level `level`, which defaults to the agreed level; null if it is valid. */
   check(
-    { kind, body, count, group, isFromLeader, hops, hasOwnLimits }: ServiceRequest,
+    { kind, body, count, group, isFromLeader, hops, hasOwnLimits, caller = stranger }: ServiceRequest,
     level?: number,
   ): Refused | null {
     if (isFromLeader === true) return null; // checked when it is proposed
     // A forwarded request was checked against the limits of its protocol by the first node.
-    const sizes = hasOwnLimits === true || hops > 0 ? "ceilings" : "native";
+    const isForwarded = hops > 0 && (caller.user === null || caller.isForwarded);
+    const sizes = hasOwnLimits === true || isForwarded ? "ceilings" : "native";
     const check =
       kind === "write" ? validateCommands(body, this.commandLimits(group, sizes, level)) : validateQueries(body);
     if (!check.ok) return check;
