@@ -5,12 +5,16 @@ import type { Transport } from "../transport/mod.ts";
 export class GuardedTransport implements Transport {
   onMessage: (message: Message) => void = () => undefined;
   onPeerDown?: (peer: NodeId) => void;
+  onReporterDown: (peer: NodeId) => void = () => undefined;
   onReport: (message: HealthReport) => void = () => undefined;
   /** While set, the node cannot vote, lead or send snapshots. To Raft, this is an ordinary network partition. */
   isQuarantined = false;
 
   constructor(private readonly inner: Transport) {
-    inner.onPeerDown = (peer) => this.onPeerDown?.(peer);
+    inner.onPeerDown = (peer) => {
+      this.onReporterDown(peer);
+      this.onPeerDown?.(peer);
+    };
     inner.onMessage = (message) => {
       if (message.kind === "HealthReport") this.onReport(message);
       else if (!this.isQuarantined) this.onMessage(message);

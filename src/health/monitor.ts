@@ -75,6 +75,7 @@ export class HealthMonitor implements NodeHealth {
     this.startIndex = node.inspect(0).log.lastIndex;
     this.quarantine = options.quarantine;
     options.transport.onReport = (message) => this.receive(message);
+    options.transport.onReporterDown = (id) => this.expire(id);
     node.onChange(() => this.schedule(changeDelayMs));
     this.capacity.measure();
     this.update();
@@ -198,6 +199,14 @@ export class HealthMonitor implements NodeHealth {
     }
     const [, boot] = report.rolledBack.find(([process]) => process === options.process) ?? [];
     if (boot !== undefined) this.enterQuarantine({ alarm: rollbackOf(node.id), group: 0, boot });
+    this.update();
+  }
+
+  /** The alarms of a peer that has crashed must not block writes until its report expires. */
+  private expire(id: NodeId): void {
+    const peer = this.peers.get(id);
+    if (peer === undefined) return;
+    this.peers.set(id, { ...peer, heardAt: -Infinity });
     this.update();
   }
 
