@@ -1,5 +1,6 @@
 /**
  * Writes to three nodes with a memory limit of 512 MB and prints their peak resident memory. Linux only.
+ * Keeps writing for SECONDS after the first put has been rejected.
  *
  *     bun bench/memory_limit.ts [SECONDS] [VALUE_BYTES] [DISTINCT_KEYS]
  */
@@ -14,7 +15,7 @@ const cluster = await RealCluster.start(3, ["--memory-limit", `${limitBytes}`]);
 const client = connect({ endpoints: cluster.endpoints.split(",") });
 const value = new Uint8Array(valueBytes).fill(1);
 const outcomes: Record<string, number> = {};
-const end = performance.now() + 1000 * seconds;
+let end = Infinity;
 let next = 0;
 
 async function write(): Promise<void> {
@@ -23,6 +24,7 @@ async function write(): Promise<void> {
       () => "ok",
       (error: unknown) => (error instanceof ProaError ? error.code : String(error)),
     );
+    if (outcome === "QUOTA_EXCEEDED") end = Math.min(end, performance.now() + 1000 * seconds);
     outcomes[outcome] = (outcomes[outcome] ?? 0) + 1;
   }
 }
