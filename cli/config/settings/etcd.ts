@@ -44,7 +44,7 @@ export const etcdApiSettings = {
       requestSize,
       "the size limit of an etcd request that writes, up to 7680KiB (default: 1536KiB)",
     ),
-    toml: String,
+    toml: (bytes) => String(bytes),
   }),
   etcdQuota: optionalSetting({
     key: "etcd_quota",
@@ -55,7 +55,7 @@ export const etcdApiSettings = {
       byteSize,
       "refuse etcd puts once keys and values would exceed this size (default: no quota)",
     ),
-    toml: String,
+    toml: (bytes) => String(bytes),
   }),
   etcdMaxTxnOps: optionalSetting({
     key: "etcd_max_txn_ops",

@@ -1,7 +1,7 @@
 /** Node settings: timeouts, snapshots and memory. */
 import { option } from "../../parser/command.ts";
 import { byteSize, choice, duration, integer } from "../../parser/values.ts";
-import { setting, durationText } from "./setting.ts";
+import { optionalSetting, setting, durationText } from "./setting.ts";
 
 const memoryUses = ["normal", "small"] as const;
 
@@ -58,7 +58,7 @@ export const tuningSettings = {
     ),
     toml: (value) => value,
   }),
-  memoryLimit: setting({
+  memoryLimit: optionalSetting({
     key: "memory_limit",
     shape: { kind: "text" },
     sample: "2GiB",

@@ -1,6 +1,8 @@
 /** The first contact between a host without data and another host. TLS cannot be verified yet, so the token is used. */
 import { randomBytes } from "node:crypto";
+import { once } from "node:events";
 import { createServer } from "node:https";
+import type { Server } from "node:net";
 import { fingerprintOf, isSameSecret, type JoinToken, proofOf } from "../../auth/join_token.ts";
 import { classifyFetchFailure } from "../../client/http/fetch_failure.ts";
 import { parseServerError } from "../../client/http/server_error.ts";
@@ -110,11 +112,17 @@ export async function announceEmpty(
     const body = JSON.stringify({ empty: emptinessProof(token, advertised, String(headers["x-proa-nonce"])) });
     response.writeHead(url === "/livez" ? 200 : 503, { connection: "close", "content-length": body.length }).end(body);
   });
-  await new Promise<void>((resolve, reject: (error: unknown) => void) => {
-    server.on("error", (error) => reject(portError(error, { hostname: listen.host, port: listen.port })));
-    server.listen(listen.port, listen.host, resolve);
-  });
+  await bind(server, listen);
   return async () => {
     await new Promise((resolve) => server.close(resolve).closeAllConnections());
   };
+}
+
+/** Throws PORT_BUSY or LOCAL_RESOURCE if the address is not available. */
+export async function bind(server: Server, { host, port }: HostPort): Promise<void> {
+  try {
+    await once(server.listen({ host, port, exclusive: true }), "listening");
+  } catch (error) {
+    throw portError(error, { hostname: host, port });
+  }
 }

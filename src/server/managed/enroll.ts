@@ -9,7 +9,6 @@ import { assert } from "../../lib/assert.ts";
 import { Disposals } from "../../lib/disposals.ts";
 import { ProaError } from "../../lib/errors.ts";
 import { parseJson } from "../../lib/json.ts";
-import { portError } from "../../lib/listen_errors.ts";
 import type { Logger } from "../../lib/logger.ts";
 import { sleep } from "../../lib/sleep.ts";
 import { listenAt } from "../../local/listen_address.ts";
@@ -18,8 +17,9 @@ import { newPrivateKey, publicKeyOf } from "../../net/tls/keys.ts";
 import { type JoinGrant, joinGrant, type JoinOffer, type JoinRequest } from "../../service/join/messages.ts";
 import { readClusterKey } from "../../transport/mod.ts";
 import { addressesOf } from "../addresses.ts";
+import { waitForName } from "../reachability.ts";
 import type { NodeSettings } from "../settings.ts";
-import { announceEmpty, discover } from "./discovery.ts";
+import { announceEmpty, bind, discover } from "./discovery.ts";
 import { listenAddresses, type ManagedOptions } from "./options.ts";
 import { newAuthority, type PkiDirectory } from "./pki_directory.ts";
 
@@ -45,8 +45,8 @@ export async function enroll(settings: NodeSettings, options: ManagedOptions, lo
   const addresses = advertise ?? defaultAddresses(settings);
   const listen = listenAddresses(settings, advertise);
   const serviceHere = listenAt({ host: "", port: addresses.service.port }, listen.service);
-  await checkPort(listenAt({ host: "", port: addresses.replicate.port }, listen.replicate));
-  await checkPort(serviceHere);
+  await checkPort(listenAt({ host: "", port: addresses.replicate.port }, listen.replicate), logger);
+  await checkPort(serviceHere, logger);
   if (token === null || join.length === 0) return newCluster(settings, options);
 
   const self = advertise === null ? "" : formatHostPort(advertise.service).toLowerCase();
@@ -66,7 +66,7 @@ export async function enroll(settings: NodeSettings, options: ManagedOptions, lo
   const mayCreate = init && join[0] === self;
   if (others.length === 0 && !mayCreate) throw usage("--join lists only this host", "list another member");
   const joined = await joinCluster({ others, mayCreate, token, request }, logger);
-  if (joined === null) return newCluster(settings, options);
+  if (joined === null) return await newCluster(settings, options);
 
   const { id, cluster, cluster_id: clusterId, servers, certificate, replaces, ca } = joined;
   const own = servers.find((server) => server.id === id);
@@ -148,12 +148,11 @@ function defaultAddresses({ listen }: NodeSettings): Pick<JoinRequest, "replicat
 }
 
 /** A host that cannot open its ports must find out before the cluster adds it. */
-function checkPort({ host, port }: HostPort): Promise<void> {
-  return new Promise((resolve, reject: (error: unknown) => void) => {
-    const server = createServer((socket) => socket.destroy());
-    server.on("error", (error) => reject(portError(error, { hostname: host, port })));
-    server.listen({ host, port, exclusive: true }, () => server.close(() => resolve()));
-  });
+async function checkPort(address: HostPort, logger: Logger): Promise<void> {
+  await waitForName(address.host, logger);
+  const server = createServer((socket) => socket.destroy());
+  await bind(server, address);
+  await new Promise((resolve) => server.close(resolve));
 }
 
 function usage(message: string, hint: string): ProaError {
