@@ -3,7 +3,8 @@ import { crc32 as zlibCrc32 } from "node:zlib";
 
 /** The CRC-32 of `bytes`, continued from `seed` (the checksum of what came before; 0 to begin). An unsigned 32-bit integer. */
 export function crc32(bytes: Uint8Array, seed = 0): number {
-  return zlibCrc32(bytes, seed);
+  // Node.js may pass an empty array to zlib as a null pointer, for which zlib returns 0 instead of the seed.
+  return bytes.length === 0 ? seed : zlibCrc32(bytes, seed);
 }
 
 const head = new Uint8Array(17);

@@ -52,7 +52,7 @@ class NodeStatement implements SqliteStatement {
   constructor(private readonly statement: StatementSync) {}
 
   run(...parameters: readonly SqliteParameter[]): void {
-    translated(() => this.statement.run(...parameters));
+    translated(() => this.statement.run(...parameters.map(bindable)));
   }
 
   get(...parameters: readonly SqliteParameter[]): SqliteRow | null {
@@ -63,6 +63,13 @@ class NodeStatement implements SqliteStatement {
   all(...parameters: readonly SqliteParameter[]): readonly SqliteRow[] {
     return translated(() => this.statement.all(...parameters)).map(copyRow);
   }
+}
+
+const emptyBlob = new Uint8Array(1).subarray(0, 0);
+
+/** Node.js binds an empty array that has no backing memory as NULL. */
+function bindable(parameter: SqliteParameter): SqliteParameter {
+  return parameter instanceof Uint8Array && parameter.length === 0 ? emptyBlob : parameter;
 }
 
 /** Runs `operation`; an error of SQLite becomes the port's, any other is a bug and passes. */
