@@ -7,7 +7,7 @@ import type { ImageSink, ImageSource, Machine } from "../replica/mod.ts";
 import { type BatchId, type EncodedCommand, machineFormat, readBatch } from "./batch.ts";
 import { messagePack } from "./codec.ts";
 import { isIterator, RecordSink, RecordSource } from "./records.ts";
-import { Sessions, type SessionsState } from "./sessions.ts";
+import { Sessions, type SessionsState, type StoredRequest } from "./sessions.ts";
 import { type Codec, type Outcome, RejectedError, type StateMachine } from "./types.ts";
 
 /** The proposer of this replica, as the adapter sees it. */
@@ -79,14 +79,19 @@ export class MachineAdapter implements Machine {
     let stored = this.sessions.find(id);
     if (stored === undefined) {
       const outcome = this.applyCommand(command, time);
-      const result = outcome.status === "applied" ? this.codec.encode(outcome.result) : outcome.message.toWellFormed();
-      stored = { id, fingerprint, sequence: this.revision, result };
+      stored = { id, fingerprint, sequence: this.revision, result: this.storedForm(outcome) };
       this.sessions.remember(stored);
     }
     if (stored.fingerprint !== fingerprint)
       return { status: "notApplied", reason: "invalid", message: "The request id was used for a different command" };
     if (typeof stored.result === "string") return { status: "notApplied", reason: "rejected", message: stored.result };
-    return { status: "applied", result: this.codec.decode(new Uint8Array(stored.result)), sequence: stored.sequence };
+    const result = stored.result === null ? undefined : this.codec.decode(new Uint8Array(stored.result));
+    return { status: "applied", result, sequence: stored.sequence };
+  }
+
+  private storedForm(outcome: Outcome): StoredRequest["result"] {
+    if (outcome.status !== "applied") return outcome.message.toWellFormed();
+    return outcome.result === undefined ? null : new Uint8Array(this.codec.encode(outcome.result));
   }
 
   private applyCommand({ bytes }: EncodedCommand, time: number): Outcome {

@@ -249,7 +249,7 @@ export class MachineNode {
       throw new RangeError(`The command has ${bytes.length} bytes; the limit is ${commandBytesMax}`);
     // Decode even without a validator: a command that cannot be decoded would stop every replica.
     const decoded = codec.decode(bytes);
-    machine.validate?.(decoded);
+    if (machine.validate?.(decoded) === false) throw new Error("The command failed validation");
     return { requestId, bytes };
   }
 

@@ -8,8 +8,8 @@ export interface StoredRequest {
   /** The checksum of the command, to detect reuse of the id. */
   readonly fingerprint: number;
   readonly sequence: number;
-  /** The encoded result, or the message of a rejection. */
-  readonly result: Uint8Array | string;
+  /** The encoded result, the message of a rejection, or null for `undefined`, which many codecs cannot encode. */
+  readonly result: Uint8Array | string | null;
 }
 
 export interface SessionsState {
@@ -57,12 +57,12 @@ export class Sessions {
   remember(request: StoredRequest): void {
     this.requests.set(request.id, request);
     this.oldestFirst.push(request);
-    this.resultBytes += request.result.length;
+    this.resultBytes += request.result?.length ?? 0;
     while (this.requests.size > requestsMax || (this.resultBytes > resultBytesMax && this.requests.size > 1)) {
       const oldest = this.oldestFirst.at(0);
       this.oldestFirst.shift();
       this.requests.delete(oldest.id);
-      this.resultBytes -= oldest.result.length;
+      this.resultBytes -= oldest.result?.length ?? 0;
     }
   }
 }

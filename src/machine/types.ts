@@ -13,8 +13,8 @@ export interface StateMachine<Command = unknown, Result = unknown, Query = unkno
   snapshot(): State;
   /** Replaces the whole state with what {@link snapshot} returned, possibly on another replica. */
   restore(state: State): void;
-  /** Runs on the proposing replica. Any exception keeps the command out of the log. */
-  validate?(command: Command): void;
+  /** Runs on the proposing replica. Throwing or returning false keeps the command out of the log. */
+  validate?(command: Command): unknown;
   /** Releases resources when the replica stops. */
   close?(): void;
 }

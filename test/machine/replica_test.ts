@@ -148,3 +148,31 @@ test("without a quorum a command is not applied, and only stale reads succeed", 
     expect(await errorOf(replica.read(0, { timeoutMs: 1 }))).toContain("no leader");
     expect(await replica.read(0, { consistency: "stale" })).toEqual([]);
   }));
+
+test(
+  "a JSON codec works with commands that return nothing and a validator that returns a boolean",
+  () =>
+    withReplicas(1, async (start) => {
+      const codec = {
+        encode: (value: unknown) => new TextEncoder().encode(JSON.stringify(value)),
+        decode: (bytes: Uint8Array) => JSON.parse(new TextDecoder().decode(bytes)),
+      };
+      const machine = () => {
+        let sum = 0;
+        return {
+          validate: (amount: number) => amount > 0,
+          apply: (amount: number) => void (sum += amount),
+          query: () => sum,
+          snapshot: () => sum,
+          restore: (state: number) => (sum = state),
+        };
+      };
+      for (let boot = 0; boot < 2; boot++) {
+        await using replica = await start(1, { codec, machine });
+        for (let id = 0; id < 12; id++) await replica.propose(1, { ...patient, requestId: String(id) });
+        expect(await replica.propose(-1)).toMatchObject({ reason: "invalid" });
+        expect(await replica.read()).toBe(12);
+      }
+    }),
+  60_000,
+);

@@ -52,7 +52,7 @@ describe("the delete of many keys", () => {
     untilApplying(cluster);
     cluster.put(leader, "k1", "again");
     for (let steps = 0; steps < 10; steps++) step(cluster);
-    cluster.settle();
+    while (cluster.clock.runDeferred()) while (cluster.network.deliverOne());
     expect(cluster.nodes.map((node) => node.status(0).key_count)).toEqual([1, 1, 1]);
   });
 
