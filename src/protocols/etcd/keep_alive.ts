@@ -51,31 +51,36 @@ export class KeepAlive implements StreamReceiver<{ readonly ID: Id }> {
   }
 
   private async run(): Promise<void> {
-    while (this.waiting.length > 0) {
-      const batch = this.waiting.splice(0, batchMax);
-      // Taken first, so that a lease is never reported alive at a revision after its revocation.
-      const header = written((writer) =>
-        writeMessage(writer, LeaseKeepAliveResponse, { header: headerOf(this.context) }),
-      );
-      const ttls = await this.renew(batch).catch((error: unknown) => {
-        if (error instanceof ProaError && error.code === "OUTCOME_UNKNOWN" && !this.isClosed) return this.renew(batch); // The leader failed.
-        throw error;
-      });
-      keepKnown(this.context);
-      for (const ID of batch) this.respond(header, ID, ttls.get(ID) ?? 0);
-    }
+    while (this.waiting.length > 0) await this.answer(this.waiting.splice(0));
     this.isRunning = false;
     if (this.isHalfClosed && !this.isClosed) this.sink.end();
   }
 
-  /** Resolves with the TTL of each lease in seconds, which is 0 if the lease does not exist. */
-  private async renew(batch: readonly Id[]): Promise<ReadonlyMap<Id, number>> {
-    const ids = [...new Set(batch)];
+  /** Renews each lease once, however often it was requested, so that repeated requests do not add to an overload. */
+  private async answer(requested: readonly Id[]): Promise<void> {
+    const { context } = this;
+    // Taken first, so that a lease is never reported alive at a revision after its revocation.
+    const header = written((writer) => writeMessage(writer, LeaseKeepAliveResponse, { header: headerOf(context) }));
     const ttls = new Map<Id, number>();
+    for (let start = 0; start < requested.length && !this.isClosed; start += batchMax) {
+      if (start > 0) await new Promise<void>((resolve) => context.service.clock.defer(resolve));
+      const batch = requested.slice(start, start + batchMax);
+      await this.renew(batch, ttls).catch((error: unknown) => {
+        const hasLeaderFailed = error instanceof ProaError && error.code === "OUTCOME_UNKNOWN";
+        if (!hasLeaderFailed || this.isClosed) throw error;
+        return this.renew(batch, ttls);
+      });
+      keepKnown(context);
+      for (const id of batch) this.respond(header, id, ttls.get(id) ?? 0);
+    }
+  }
+
+  /** Renews the leases that are not in `ttls` and adds their TTLs in seconds. A lease that does not exist gets 0. */
+  private async renew(batch: readonly Id[], ttls: Map<Id, number>): Promise<void> {
+    const ids = [...new Set(batch.filter((id) => !ttls.has(id)))];
     const requests: Promise<void>[] = [];
     while (ids.length > 0) requests.push(this.commit(ids.splice(0, renewalsPerRequest), ttls));
     await Promise.all(requests);
-    return ttls;
   }
 
   private async commit(ids: readonly Id[], ttls: Map<Id, number>): Promise<void> {
