@@ -13,7 +13,11 @@ Set.prototype.isDisjointFrom ??= function (other) {
   return [...this].every((value) => !other.has(value));
 };
 const iterators = Object.getPrototypeOf(Object.getPrototypeOf(new Set().values()));
-const helpers = { take: (values, count) => values.slice(0, count), map: (values, change) => values.map(change) };
+const helpers = {
+  take: (values, count) => values.slice(0, count),
+  map: (values, change) => values.map(change),
+  some: (values, test) => values.some(test),
+};
 for (const [name, help] of Object.entries(helpers)) {
   iterators[name] ??= function (argument) {
     return help([...this], argument);
