@@ -14,7 +14,7 @@ export interface Quarantine {
   readonly boot: number;
 }
 
-const quarantineFile = "quarantine.json";
+export const quarantineFile = "quarantine.json";
 
 /** Null if the node is not quarantined. A damaged file still quarantines the node. */
 export function readQuarantine(directory: string, node: NodeId): Quarantine | null {

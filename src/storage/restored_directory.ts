@@ -13,6 +13,7 @@ import { encodeIdentity, identityFile, newDirectoryNumber, writeIdentity, type O
 import { openSnapshotFiles } from "./snapshot_files.ts";
 import { openSqliteStorage } from "./sqlite.ts";
 import { databaseFile } from "./sqlite_database.ts";
+import { quarantineFile } from "./quarantine.ts";
 
 export interface Restoring extends RestoredGroup {
   readonly owner: Owner;
@@ -53,6 +54,7 @@ export function createRestoredDirectory({ runtime, directory }: DirectoryLocatio
 
 /** Whether an entry of a data directory belongs to the log, the snapshots or the identity. */
 export function isStoreFile(name: string): boolean {
+  if (name === quarantineFile) return true; // it condemns these files, not the files that replace them
   return name === snapshotsDirectory || name.startsWith(databaseFile) || name.startsWith(identityFile);
 }
 
