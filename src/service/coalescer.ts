@@ -1,19 +1,22 @@
 /**
  * Merges the single-command or single-query calls that one client sends within one event-loop turn into one request.
- * Each call is validated, authorized and audited on its own, and no call fails because of another.
+ * Each call is authorized and audited on its own, and no call fails because of another.
  */
 import type { Rules } from "../auth/rules.ts";
-import { ByteReader } from "../lib/byte_reader.ts";
+import { ByteReader, u32At } from "../lib/byte_reader.ts";
 import { ByteWriter } from "../lib/byte_writer.ts";
 import type { ProaError } from "../lib/errors.ts";
-import { payloadHeaderBytesMax } from "../wire/mod.ts";
+import { payloadHeaderBytesMax, resultsEnd } from "../wire/mod.ts";
 import type { ServiceContext } from "./context.ts";
 import { nodeTimeoutMs } from "./limits.ts";
-import { deliver, isCausedByContent, type OnOutcome, type ServiceRequest, skipResponse } from "./request.ts";
+import { deliver, isCausedByContent, type ServiceOutcome, type ServiceRequest } from "./request.ts";
 import type { RouteOutcome } from "./routing/router.ts";
 
 /** Appends one command or query. It may throw a {@link ProaError}. */
 export type Encode = (writer: ByteWriter) => void;
+
+/** Called once, with a reader at the response to the call. The bytes are valid only during the callback. */
+export type OnResponse = (response: ByteReader | ProaError) => void;
 
 /** What all merged calls have in common. */
 export type CallTemplate = Required<
@@ -24,7 +27,14 @@ interface OpenBatch {
   readonly writer: ByteWriter;
   /** The access policy under which the first call was authorized. */
   readonly rules: Rules;
-  readonly calls: { readonly request: ServiceRequest; readonly done: OnOutcome }[];
+  readonly calls: MergedCall[];
+}
+
+interface MergedCall {
+  /** The position of its command or query in the batch. */
+  readonly start: number;
+  readonly end: number;
+  readonly done: OnResponse;
 }
 
 const batchBytesMin = 1024;
@@ -46,9 +56,9 @@ export class Coalescer {
   ) {}
 
   /** Throws what `encode` throws, and then does not call `done`. */
-  submit(encode: Encode, done: OnOutcome): void {
-    const { pipeline } = this.context;
-    const { writer, calls } = this.open ?? this.begin();
+  submit(encode: Encode, done: OnResponse): void {
+    const batch = this.open ?? this.begin();
+    const { writer, calls, rules } = batch;
     const start = writer.length;
     try {
       encode(writer);
@@ -56,13 +66,14 @@ export class Coalescer {
       writer.truncate(start);
       throw error;
     }
-    const request = this.requestOf(writer.peek().subarray(start), 1);
-    if (!pipeline.accepts(request)) {
+    const call = { start, end: writer.length, done };
+    if (rules.enabled && !this.context.pipeline.accepts(this.single(batch, call))) {
+      const request = this.requestOf(writer.peek().slice(start), 1);
       writer.truncate(start);
-      return pipeline.submit({ ...request, body: request.body.slice() }, done);
+      return this.context.pipeline.submit(request, (outcome) => respond(call, outcome));
     }
-    calls.push({ request, done });
-    if (writer.length > batchBytesMax || calls.length === callsMax[request.kind]) this.flush();
+    calls.push(call);
+    if (writer.length > batchBytesMax || calls.length === callsMax[this.template.kind]) this.flush();
   }
 
   private begin(): OpenBatch {
@@ -78,35 +89,47 @@ export class Coalescer {
     this.open = null;
     if (batch === null || batch.calls.length === 0) return;
     const { writer, rules, calls } = batch;
-    const { router, clock } = this.context;
+    const { pipeline, router, clock } = this.context;
     this.expectedBytes = Math.max(batchBytesMin, Math.min(batchBytesMax, Math.ceil(writer.length * 1.1)));
     const merged = { ...this.requestOf(writer.peek().subarray(headroom.length), calls.length), inFrame: true };
     const deadline = clock.now() + nodeTimeoutMs(merged.timeoutMs);
+    // Without authentication only the format can be wrong, and one pass over the batch checks that.
+    if (!rules.enabled && !pipeline.accepts(merged)) return this.split(batch, deadline);
     router.route(merged, rules, deadline, (outcome) => this.distribute(batch, outcome, deadline));
   }
 
-  private distribute({ rules, calls }: OpenBatch, outcome: RouteOutcome, deadline: number): void {
+  private distribute(batch: OpenBatch, outcome: RouteOutcome, deadline: number): void {
+    if (outcome.kind === "done") this.distributeResponses(batch, outcome);
+    else if (outcome.kind === "policyChanged" || this.shouldSplit(outcome.error)) this.split(batch, deadline);
+    else for (const call of batch.calls) this.complete(batch, call, outcome);
+  }
+
+  private distributeResponses(batch: OpenBatch, { body, appliedIndex }: ServiceOutcome & { kind: "done" }): void {
+    const { needsCompletion } = this.context.pipeline;
+    const reader = new ByteReader(body);
+    for (const call of batch.calls) {
+      const start = reader.position;
+      const end = this.template.kind === "write" ? resultsEnd(body, start, 1) : start + 4 + u32At(body, start);
+      if (needsCompletion) this.complete(batch, call, { kind: "done", body: body.subarray(start, end), appliedIndex });
+      else deliver(call.done, reader);
+      reader.skip(end - reader.position);
+    }
+  }
+
+  private complete(batch: OpenBatch, call: MergedCall, outcome: ServiceOutcome): void {
+    respond(call, this.context.pipeline.complete(this.single(batch, call), batch.rules, outcome));
+  }
+
+  /** Runs each call separately. Nothing was applied, and the cause may be one call, such as a put over the quota. */
+  private split(batch: OpenBatch, deadline: number): void {
     const { pipeline, clock } = this.context;
-    if (outcome.kind === "done") {
-      const { body, appliedIndex } = outcome;
-      const reader = new ByteReader(body);
-      for (const { request, done } of calls) {
-        const start = body.length - reader.remaining;
-        skipResponse(reader, request.kind);
-        deliver(
-          done,
-          pipeline.complete(request, rules, {
-            kind: "done",
-            body: body.subarray(start, body.length - reader.remaining),
-            appliedIndex,
-          }),
-        );
-      }
-    } else if (outcome.kind === "policyChanged" || this.shouldSplit(outcome.error)) {
-      // Nothing was applied, and the cause may be a single call, such as one that exceeds the quota.
-      const timeoutMs = Math.max(1, Math.floor(deadline - clock.now()));
-      for (const { request, done } of calls) pipeline.submit({ ...request, timeoutMs }, done);
-    } else for (const { request, done } of calls) deliver(done, pipeline.complete(request, rules, outcome));
+    const timeoutMs = Math.max(1, Math.floor(deadline - clock.now()));
+    for (const call of batch.calls)
+      pipeline.submit({ ...this.single(batch, call), timeoutMs }, (outcome) => respond(call, outcome));
+  }
+
+  private single({ writer }: OpenBatch, { start, end }: MergedCall): ServiceRequest {
+    return this.requestOf(writer.peek().subarray(start, end), 1);
   }
 
   private shouldSplit(error: ProaError): boolean {
@@ -130,4 +153,8 @@ export class Coalescer {
       hasOwnLimits: this.template.hasOwnLimits,
     };
   }
+}
+
+function respond({ done }: MergedCall, outcome: ServiceOutcome): void {
+  deliver(done, outcome.kind === "done" ? new ByteReader(outcome.body) : outcome.error);
 }

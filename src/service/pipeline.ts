@@ -63,6 +63,12 @@ export class Pipeline {
     return this.validator.check(request) === null && this.denialOf(request) === null;
   }
 
+  /** False if {@link complete} has nothing to do, because there is neither authentication nor an audit log. */
+  get needsCompletion(): boolean {
+    const { rules, audit } = this.options.access;
+    return rules.enabled || audit !== null;
+  }
+
   /** Audits a request that was authorized under `rules`, and returns the outcome as its caller may see it. */
   complete(request: ServiceRequest, rules: Rules, outcome: ServiceOutcome): ServiceOutcome {
     const { access } = this.options;

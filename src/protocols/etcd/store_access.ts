@@ -32,8 +32,8 @@ export class StoreAccess {
   /** Runs the command that `append` writes. Throws what `append` throws. */
   write(append: Append, done: Done<CommandResult>): void {
     this.writes.submit(append, (outcome) => {
-      if (outcome.kind === "failed") return done(outcome.error);
-      const result = readResult(new ByteReader(outcome.body));
+      if (outcome instanceof ProaError) return done(outcome);
+      const result = readResult(outcome);
       this.acknowledged.revision = Math.max(this.acknowledged.revision, result.revision);
       done(result);
     });
@@ -43,7 +43,7 @@ export class StoreAccess {
   get(append: Append, wanted: Consistency, done: Done<ByteReader>): void {
     const consistency = this.sufficient(wanted);
     const gets = (this.gets[consistency] ??= new Coalescer(this.service, this.template("read", consistency)));
-    gets.submit(append, (outcome) => done(outcome.kind === "done" ? new ByteReader(outcome.body) : outcome.error));
+    gets.submit(append, done);
   }
 
   /** The result of one command. Its body is a copy. */
