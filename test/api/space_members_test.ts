@@ -48,7 +48,8 @@ test(
       const moved = await send(url, "PATCH /v1/spaces/solo", { body: { voters: [absent] }, headers });
       expect(moved.answer).toMatchObject({ moving: true });
       const { answer } = await send(url, "POST /v1/members", { body: { remove: from }, headers });
-      expect(errorIn(answer)).toMatchObject({ code: "MEMBERSHIP_REFUSED", message: expect.stringContaining("solo") });
+      expect(errorIn(answer).code).toBe("MEMBERSHIP_REFUSED");
+      expect(errorIn(answer).message).toContain("the space solo");
       await must(url, "PATCH /v1/spaces/solo", { voters: [to] });
       await must(url, "POST /v1/members", { remove: from });
       cluster.isolate(from);

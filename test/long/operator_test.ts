@@ -207,6 +207,7 @@ test(
         while (history.length < steps) {
           const step = operator.nextStep();
           history.push(step);
+          if (history.length % 10 === 0) console.log(`step ${history.length} of ${steps}`);
           for (const writer of writers) writer.start();
           await operator[step]();
           await operator.awaitReady();
