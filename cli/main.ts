@@ -22,7 +22,9 @@ import type { Runtime } from "../src/runtime/runtime.ts";
 /** Runs the command line of this process and ends it; never returns. */
 export async function main(runtime: Runtime): Promise<never> {
   hideProxyVariables();
-  const argv = process.argv.slice(2);
+  // The name of a link is in argv0 for the executable, and in argv[1] for a script.
+  const isEtcd = [process.argv0, process.argv[1] ?? ""].some((path) => /(?:^|[/\\])etcd(?:\.exe)?$/.test(path));
+  const argv = [...(isEtcd ? ["etcd"] : []), ...process.argv.slice(2)];
   const env = process.env;
   const json = wantsJson(argv, env);
   const fail = (error: unknown): never => {

@@ -9,6 +9,7 @@ import { configCommands } from "./config/commands.ts";
 import { contextCommands } from "./context/commands.ts";
 import { demoCommands } from "./demo/commands.ts";
 import { doctorCommands } from "./doctor/commands.ts";
+import { etcdCommands } from "./etcd/commands.ts";
 import { kvCommands } from "./kv/commands.ts";
 import { kvStreamCommands } from "./kv/stream_commands.ts";
 import { labCommands } from "./lab/commands.ts";
@@ -45,6 +46,7 @@ export const commands: readonly Command[] = [
   ...doctorCommands,
   ...waitCommands,
   ...nodeCommands,
+  ...etcdCommands,
   ...tokenCommands,
   ...authCommands,
   ...userCommands,

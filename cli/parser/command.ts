@@ -25,6 +25,8 @@ export interface Command<A extends ArgumentSpecs = ArgumentSpecs, O extends Opti
   readonly timeLimit?: "step" | "served";
   /** Whether it is about one space, which `--space` and PROA_SPACE name; else it refuses that option. */
   readonly inSpace?: true;
+  /** Whether everything after its name, except a request for help, is passed on as arguments. */
+  readonly hasOwnParser?: true;
   /** Does the work. Throws a `ProaError` for every end but success; what else it throws is a bug. */
   run(input: Input<A, O>, context: Context): Promise<void>;
 }

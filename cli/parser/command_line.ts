@@ -33,7 +33,7 @@ export function parseCommandLine(argv: readonly string[], table: readonly Comman
   const decisions: (() => Invocation)[] = [];
   const root = buildParser(routesFor(argv, table.flatMap(routesTo)), (decision) => decisions.push(decision));
   try {
-    root.parse(markLonePrefix(argv), { from: "user" });
+    root.parse(passedThrough(argv, table) ?? markLonePrefix(argv), { from: "user" });
   } catch (error) {
     if (!(error instanceof Stopped)) throw error;
     const accepts = (line: readonly string[]): boolean => isAccepted(line, table);
@@ -48,6 +48,12 @@ export function parseCommandLine(argv: readonly string[], table: readonly Comman
   if (root.getOptionValue("version") !== undefined) return { kind: "version", globals: readGlobals(root) };
   assert(decision !== undefined, "commander neither ran an action nor refused");
   return decision();
+}
+
+/** The words for commander if the command parses its own flags; otherwise null. */
+function passedThrough([name = "", ...words]: readonly string[], table: readonly Command[]): readonly string[] | null {
+  if (!table.some(({ path, hasOwnParser }) => hasOwnParser === true && path[0] === name)) return null;
+  return words.some((word) => /^--?h(?:elp)?$/.test(word)) ? [name, "--help"] : [name, "--", ...words];
 }
 
 function isAccepted(argv: readonly string[], table: readonly Command[]): boolean {

@@ -1,7 +1,22 @@
-/** Parses the peer and client URLs of etcd members. */
+/** Parses the peer and client URLs of etcd members, and derives their service addresses. */
 
 /** The `host:port` of a member URL, or null if the URL is not `http[s]://host:port`. */
 export function addressOfUrl(url: string): string | null {
   const [, address = null, port] = /^https?:\/\/((?:\[[\da-fA-F:.]+\]|[\w.-]{1,253}):(\d{1,5}))\/?$/.exec(url) ?? [];
   return Number(port) >= 1 && Number(port) <= 65_535 ? address : null;
+}
+
+/** The candidates for the service address of a member, in order: 1000 above its peer port, then 1100, and so on. */
+export function serviceAddresses(replicate: string): readonly string[] {
+  return Array.from({ length: 10 }, (_, at) => 1000 + 100 * at).map((offset) =>
+    replicate.replace(/\d+$/, (port) => String(Number(port) + (Number(port) + offset > 65_535 ? -offset : offset))),
+  );
+}
+
+/** The first candidate that is not `taken`. Members on one host often have peer ports such as 2380 and 3380. */
+export function freeServiceAddress(replicate: string, taken: readonly string[]): string {
+  const placeOf = (address: string): string => address.replace(/^localhost:/, "127.0.0.1:");
+  const places = taken.map(placeOf);
+  // Without a free candidate, the membership check rejects the duplicate address.
+  return serviceAddresses(replicate).find((address) => !places.includes(placeOf(address))) ?? replicate;
 }

@@ -9,10 +9,14 @@ import { spareDescriptors } from "../net/http/descriptors.ts";
 import { containInternalErrors } from "../net/http/failure_boundary.ts";
 import type { Node } from "../node/mod.ts";
 import { machineOf } from "../runtime/machine.ts";
+import { memoryLimit } from "../runtime/memory_limit.ts";
 import { systemClock } from "../runtime/system_clock.ts";
 import { defaultServiceLimits } from "../service/limits.ts";
 import { snapshotsDirectory } from "../storage/mod.ts";
 import { etcdAddressOf } from "./addresses.ts";
+import { compactionTask } from "./auto_compaction.ts";
+import { startTask } from "./background_task.ts";
+import { etcdListenersOf } from "./etcd_listeners.ts";
 import type { Breakable } from "./fault_injection.ts";
 import { withFailureBoundary } from "./node_boundary.ts";
 import type { SecureNode } from "./secure_node.ts";
@@ -70,26 +74,23 @@ export async function openClientPorts(
     },
   });
   running.defer(() => service.stop());
-  if (settings.etcdPort !== undefined && settings.etcdPort !== null) {
+  if (settings.retention) running.defer(startTask(compactionTask(settings.retention), service.context, logger));
+  const [listener, ...others] = await etcdListenersOf(settings, { hostname, secure }, logger);
+  if (listener !== undefined) {
     const { startEtcdServer } = await import("../protocols/etcd/mod.ts"); // only nodes that are asked for it load it
     const server = await startEtcdServer({
-      ...{ service: service.context, runtime, hostname, port: settings.etcdPort },
+      ...{ service: service.context, runtime, ...listener, others },
       address: etcdAddressOf(self, settings) ?? "",
       settings: settings.etcd,
       ...(settings.etcdSpace !== undefined && { space: settings.etcdSpace }),
       allowedHosts: settings.allowedHosts ?? [],
       connectionLimit: service.connectionLimit,
-      tls:
-        secure === null
-          ? null
-          : {
-              ...secure.service,
-              listen: secure.tls.listener({ answersPlain: true, protocols: ["h2", "http/1.1"] }),
-            },
+      memoryLimitBytes: settings.limits.memoryLimitBytes ?? memoryLimit(),
     });
     running.defer(() => server.stop());
     const scheme = secure === null ? "http" : "https";
-    logger.log("info", `node ${String(id)} serves etcd's API at ${scheme}://${etcdAddressOf(self, settings) ?? ""}`);
+    const urls = settings.etcd?.clientUrls?.join() ?? `${scheme}://${etcdAddressOf(self, settings) ?? ""}`;
+    logger.log("info", `node ${String(id)} serves etcd's API at ${urls}`);
   }
   return service;
 }

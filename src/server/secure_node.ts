@@ -40,6 +40,7 @@ export function secureNode(
     peers: new PeerTls({
       credentials,
       paths: tls.settings,
+      restrictions: settings.restrictions,
       acceptsPlain,
       logger,
       memberProblem: policy?.peerProblem.bind(policy),

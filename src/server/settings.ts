@@ -1,14 +1,15 @@
 /** The settings and the environment that a node is started with. */
-import type { EtcdOptions } from "../protocols/etcd/mod.ts";
+import type { EtcdListener, EtcdOptions } from "../protocols/etcd/mod.ts";
 import type { Logger } from "../lib/logger.ts";
 import type { ListenAddress } from "../local/listen_address.ts";
-import type { ServerAddress } from "../local/server_list.ts";
+import type { HostPort, ServerAddress } from "../local/server_list.ts";
 import type { NodeTlsSettings } from "../net/tls/node_tls.ts";
 import type { Node, NodeLimits, NodeService } from "../node/mod.ts";
 import type { Server } from "../raft/mod.ts";
 import type { Runtime } from "../runtime/runtime.ts";
 import type { Disposals } from "../lib/disposals.ts";
 import type { ServiceContext } from "../service/context.ts";
+import type { Retention } from "./auto_compaction.ts";
 import type { CertificatePolicy } from "./managed/certificate_policy.ts";
 
 export interface NodeSettings {
@@ -39,6 +40,10 @@ export interface NodeSettings {
   /** The space that its clients use where they name none; left out: `default`. */
   readonly etcdSpace?: string;
   readonly etcd?: EtcdOptions | undefined;
+  /** Listeners and certificates for the etcd API, instead of the host and the certificates of the service port. */
+  readonly etcdListeners?: { readonly addresses: readonly EtcdListenAddress[]; readonly tls: NodeTlsSettings | null };
+  /** Compacts the space `default` on etcd's schedule. */
+  readonly retention?: Retention | null;
   /** Where it is written who changed what, an absolute path, and whether each write to a key is. */
   readonly audit?: { readonly path: string; readonly writes: boolean } | null;
   /** The directory that names the links that this node is to break, an absolute path; without it the node takes no such orders. */
@@ -55,6 +60,11 @@ export interface TransportSettings {
   readonly mtu: number | null;
   /** A file with the secret of the cluster; null where there is none: then the replicate port believes every sender. */
   readonly clusterKeyFile: string | null;
+}
+
+export interface EtcdListenAddress extends HostPort, Required<Pick<EtcdListener, "serves">> {
+  readonly http: boolean;
+  readonly https: boolean;
 }
 
 export interface Surroundings {

@@ -10,6 +10,7 @@ import { accessSync, constants, existsSync } from "node:fs";
 import { dirname, join, resolve } from "node:path";
 import { ProaError } from "../lib/errors.ts";
 import { lockFile, type DirectoryLocation } from "./directory_lock.ts";
+import { refuseEtcdDirectory } from "./etcd_directory.ts";
 import { createDirectory, explainingFileErrors, namesIn } from "./files.ts";
 import {
   decodeIdentity,
@@ -113,6 +114,7 @@ export function checkNewDirectory(directory: string): void {
 }
 
 function refuseOtherFiles(directory: string): void {
+  refuseEtcdDirectory(directory);
   // A joining node stores its certificates in pki before it has a store.
   if (namesIn(directory).every((name) => isOurs(name) || name === "pki")) return;
   throw new ProaError("DATA_FOREIGN", `Cannot open ${directory}: it is not empty, and no data of proa is in it`, {

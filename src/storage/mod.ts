@@ -24,3 +24,4 @@ export * from "./snapshots.ts";
 export { DiskSpace } from "./disk_space.ts";
 export { type Quarantine, readQuarantine, writeQuarantine } from "./quarantine.ts";
 export { ReplicaRepair } from "./replica_repair.ts";
+export { refuseEtcdDirectory } from "./etcd_directory.ts";

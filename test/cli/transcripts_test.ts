@@ -18,6 +18,7 @@ const commandsIn = (name: string): string =>
 /** Verbs that have end-to-end tests of their own: the file, and how it names the verb. */
 const elsewhere: Readonly<Record<string, readonly [file: string, words: string]>> = {
   demo: ["local_demo.ts", 'spawn(proaBinary(), ["demo"'],
+  etcd: ["as_etcd_test.ts", '[proa, "etcd"]'],
   "demo up": ["demo_test.ts", "demo up"],
   "demo status": ["local_demo.ts", "demo status"],
   "demo env": ["demo_test.ts", "demo env"],

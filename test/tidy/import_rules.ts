@@ -115,7 +115,7 @@ const packages: readonly { readonly name: string; readonly in: RegExp }[] = [
   { name: "diff", in: /^cli\/commands\/kv\// },
   { name: "dot-properties", in: /^cli\/import\// },
   { name: "smol-toml", in: /^cli\/(config|import)\// },
-  { name: "yaml", in: /^cli\/(import|export)\// },
+  { name: "yaml", in: /^cli\/(import|export|commands\/etcd)\// },
   { name: "sorted-btree", in: /^src\/kv\// },
   { name: "s3mini", in: /^src\/service\/backup\/s3_target\.ts$/ },
   { name: "bcryptjs", in: /^src\/runtime\/bcrypt\.ts$/ },

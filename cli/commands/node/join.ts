@@ -74,7 +74,7 @@ export function keepJoinedServers(
 }
 
 /** What the first node says that answers. */
-async function statusOf(endpoints: readonly string[], clusterKeyFile: string | undefined): Promise<Status> {
+export async function statusOf(endpoints: readonly string[], clusterKeyFile: string | undefined): Promise<Status> {
   const client = new HttpClient({ endpoints, deadline: performance.now() + patienceMs, trace: () => undefined });
   const request = { method: "GET", doing: "join the cluster" } as const;
   // Older builds have only the status route, which requires a user once users are enabled.

@@ -14,7 +14,7 @@ import { serviceManager } from "../../process/service_manager.ts";
 import { exitOfSignal, StopSignals } from "../../process/stop_signals.ts";
 import { CorruptError, ProaError } from "../../../src/lib/errors.ts";
 import type { Logger } from "../../../src/lib/logger.ts";
-import { defaultLimits, type NodeLimits, smallMemoryLimits } from "../../../src/node/mod.ts";
+import { defaultLimits, type Node, type NodeLimits, smallMemoryLimits } from "../../../src/node/mod.ts";
 import type { NodeTlsSettings } from "../../../src/net/tls/node_tls.ts";
 import type { Disposals } from "../../../src/lib/disposals.ts";
 import { startTask } from "../../../src/server/background_task.ts";
@@ -23,7 +23,7 @@ import { managedMember, provisionAndStart } from "../../../src/server/managed/st
 import { refuseOpenPeerPort } from "../../../src/server/open_peer_port.ts";
 import { rootResetTask } from "../../../src/server/root_reset.ts";
 import type { NodeSettings } from "../../../src/server/settings.ts";
-import { hasIdentity } from "../../../src/storage/mod.ts";
+import { hasIdentity, refuseEtcdDirectory } from "../../../src/storage/mod.ts";
 import { rememberSettings } from "../../config/remembered.ts";
 import { type ManagedFlags, managedOptions } from "./managed.ts";
 import { NodeLog } from "./node_log.ts";
@@ -36,6 +36,17 @@ const closeMs = 10_000;
 export interface TypedAlone extends ManagedFlags {
   readonly allowFaults: string | undefined;
   readonly exitWithParent: boolean;
+  readonly variant?: Variant;
+}
+
+/** The parts of a start by `proa etcd` that the flags of `proa node start` cannot express. */
+export interface Variant {
+  /** Null for stderr. */
+  readonly writeLog: ((line: string) => void) | null;
+  /** The exit status after a graceful shutdown. */
+  readonly stopStatus: number;
+  adapt(settings: NodeSettings, logger: Logger): NodeSettings;
+  beforeListening(node: Node): Promise<void>;
 }
 
 /** Runs until SIGTERM, SIGINT or, if asked for, the end of stdin; then ends the process with 143, 130 or 0. */
@@ -46,13 +57,15 @@ export async function runNode(
 ): Promise<never> {
   const { runtime, output, env } = context;
   const { data } = values;
+  const { variant } = options;
   const marked = journalMarks(env);
   crashOnUncaughtError({ json: values.logFormat === "json" || output.mode !== "table", data, marked });
-  const signals = new StopSignals().first.then((signal) => exitOfSignal[signal]);
+  const signals = new StopSignals().first.then((signal) => variant?.stopStatus ?? exitOfSignal[signal]);
   const ended = Promise.race(options.exitWithParent ? [signals, endOfInput().then(() => 0)] : [signals]);
   const isNew = !hasIdentity(data);
+  if (isNew) refuseEtcdDirectory(data);
   let id = isNew ? (options.configuration.atStart.id ?? null) : values.id;
-  const logger = new NodeLog({ ...values, id }, (line, level) => err(marked(line, level)));
+  const logger = new NodeLog({ ...values, id }, variant?.writeLog ?? ((line, level) => err(marked(line, level))));
   process.on("SIGHUP", () => void reloadConfiguration(options.configuration, logger));
   const manager = await serviceManager(runtime, env, logger);
   const managed = managedOptions(values, options, context, logger);
@@ -62,7 +75,8 @@ export async function runNode(
 
   const join = isManaged ? null : await joinById(values, logger);
   setProcessAuthorization(null); // it was for the cluster that the node joins: from here on it answers for others
-  const starting = provisionAndStart(settingsOf(values, options, join), managed, {
+  const settings = settingsOf(values, options, join);
+  const starting = provisionAndStart(variant?.adapt(settings, logger) ?? settings, managed, {
     runtime,
     logger,
     async beforeListening(node) {
@@ -70,6 +84,7 @@ export async function runNode(
       logger.configure({ id });
       if (values.insecure !== true) await refuseOpenPeerPort(node);
       rememberSettings(values);
+      await variant?.beforeListening(node);
       if (join !== null) keepJoinedServers(data, join, node);
     },
     onServing(node, { context: service, running, reload }) {

@@ -9,7 +9,7 @@ import { readIdentityOrExplain } from "../../../src/storage/mod.ts";
 import type { TypedAlone } from "./run.ts";
 import { memoryLimit } from "../../../src/runtime/memory_limit.ts";
 
-interface StartRequest extends NodeSettingValues, TypedAlone {
+interface StartRequest extends Partial<Omit<NodeSettingValues, "tokenFile">>, TypedAlone {
   readonly config: string | undefined;
 }
 

@@ -84,6 +84,11 @@ const restore = command({
     data,
     cluster,
     token: optionOr("text", text, "", "tells two clusters apart that are made of the same file, the same on all nodes"),
+    name: option("name", text, "as in etcdutl: the name of this member, instead of --id"),
+    initialCluster: option("members", text, "as in etcdutl: NAME=URL of each member, instead of --servers"),
+    initialAdvertisePeerUrls: option("urls", text, "as in etcdutl: the peer URLs of this member"),
+    initialClusterToken: option("text", text, "as in etcdutl, instead of --token"),
+    dataDir: option("directory", pathText, "as in etcdutl, instead of --data", { defaultText: "NAME.etcd" }),
     withoutAuth: flag("disable authentication, for a lost root password; users and roles are kept"),
     bumpRevision: optionOr(
       "count",
@@ -114,12 +119,22 @@ const restore = command({
       does: "from a backup of etcd, and invalidate the caches of clients such as Kubernetes",
     },
     {
+      command:
+        "proa snapshot restore etcd.db --name a --initial-cluster a=https://10.0.0.1:2380 --data-dir /var/lib/etcd",
+      does: "for a member that is started with proa etcd",
+    },
+    {
       command: "proa snapshot restore backup.snapshot --config node.toml",
       does: "with the file that the node is started with",
     },
   ],
-  run: async ({ args, options }, context) =>
-    (await import("./restore.ts")).restoreSnapshot({ ...args, ...options }, context),
+  run: async ({ args, options }, context) => {
+    const { withEtcdutlFlags } = await import("../etcd/restore_flags.ts");
+    return (await import("./restore.ts")).restoreSnapshot(
+      { ...args, ...withEtcdutlFlags(options, context.env) },
+      context,
+    );
+  },
 });
 
 const status = command({

@@ -19,6 +19,7 @@ import { type EntryId, type GroupId, newMembership, type Membership } from "../.
 import {
   createRestoredDirectory,
   type MissingSpace,
+  refuseEtcdDirectory,
   type RestoredGroup,
   type SavedSnapshot,
 } from "../../../src/storage/mod.ts";
@@ -58,6 +59,7 @@ export async function restoreSnapshot(
   const { id, cluster } = values;
   const membership = membershipOf(values);
   const directory = resolve(values.data);
+  for (const path of [file, directory]) refuseEtcdDirectory(path);
   const { digest, main, others, ...loaded } = await withLocalBackup(file, context, (path) =>
     statSync(path, { throwIfNoEntry: false })?.isDirectory() === true
       ? loadDirectory(path)

@@ -13,6 +13,7 @@ import {
   SubjectKeyIdentifierExtension,
   X509Certificate,
   X509CertificateGenerator,
+  X509Crl,
 } from "@peculiar/x509";
 import { createPrivateKey, type KeyObject, randomBytes } from "node:crypto";
 import { isIP } from "node:net";
@@ -157,4 +158,9 @@ async function pemOf(certificate: X509Certificate, key: CryptoKey): Promise<KeyP
     cert: `${certificate.toString("pem").trim()}\n`,
     key: ["-----BEGIN PRIVATE KEY-----", ...lines, "-----END PRIVATE KEY-----", ""].join("\n"),
   };
+}
+
+/** Parses a CRL. It is in this file because a second importer makes the bundler load the library before its polyfill. */
+export function revokedSerialNumbers(der: Uint8Array): readonly string[] {
+  return new X509Crl(new Uint8Array(der)).entries.map(({ serialNumber }) => serialNumber);
 }

@@ -7,6 +7,7 @@ import { completePaths } from "./files.ts";
 import { factsOf, parseCertificate } from "./inspect.ts";
 import { listenWithTls } from "./listener.ts";
 import { splitPem, tlsError } from "./pem.ts";
+import type { TlsRestrictions } from "./restrictions.ts";
 import { WatchedFiles } from "./watched_files.ts";
 
 export interface NodeTlsSettings extends TlsPaths {
@@ -14,6 +15,9 @@ export interface NodeTlsSettings extends TlsPaths {
   readonly mode: "required" | "both";
   /** Whether clients must show a certificate. */
   readonly clientCertificates: "required" | "optional";
+  readonly restrictions?: TlsRestrictions;
+  /** Whether `ca` is the CA of the clients only. It is then not looked for beside `cert`, and need not have signed it. */
+  readonly hasForeignCa?: boolean;
 }
 
 /** A certificate that a node uses, for metrics and checks. */
@@ -32,11 +36,13 @@ export class NodeTls {
 
   /** Throws TLS_FAILED for certificates that cannot be used. A node without peers needs only a server certificate. */
   constructor(settings: NodeTlsSettings, logger: Logger, hasPeers: () => boolean = () => true) {
-    const paths = completePaths(settings);
+    const { hasForeignCa = false } = settings;
+    const paths = hasForeignCa ? settings : completePaths(settings);
     this.settings = { ...settings, ...paths };
     this.logger = logger;
     this.credentials = new WatchedFiles({
       paths,
+      skipsIssuer: () => hasForeignCa && !hasPeers(),
       usages: () => (hasPeers() ? ["server", "client"] : ["server"]),
       need: (material) => wholeMaterial(material, hasPeers() || settings.clientCertificates === "required"),
       logger,
@@ -53,7 +59,13 @@ export class NodeTls {
   listener(options: { readonly answersPlain: boolean; readonly protocols?: readonly string[] }): Listen {
     const { credentials, logger } = this;
     const acceptsPlain = options.answersPlain || this.settings.mode === "both";
-    return listenWithTls({ credentials, acceptsPlain, protocols: options.protocols, logger });
+    return listenWithTls({
+      credentials,
+      acceptsPlain,
+      protocols: options.protocols,
+      restrictions: this.settings.restrictions,
+      logger,
+    });
   }
 
   /** The certificates in use at the moment. */

@@ -9,6 +9,7 @@ import type { Logger } from "../../lib/logger.ts";
 import { clientOf } from "./client_certificate.ts";
 import type { TlsCredentials, TlsPaths } from "./credentials.ts";
 import { explainFailure } from "./explain.ts";
+import type { TlsRestrictions } from "./restrictions.ts";
 import { TlsServerSide } from "./server_side.ts";
 
 export interface PeerTlsOptions {
@@ -18,6 +19,7 @@ export interface PeerTlsOptions {
   readonly acceptsPlain: boolean;
   /** Why a valid certificate does not identify member `id`. Only for clusters whose certificates contain node ids. */
   readonly memberProblem?: ((certificate: ClientCertificate, id: number) => string | null) | undefined;
+  readonly restrictions?: TlsRestrictions | undefined;
   readonly logger: Logger;
 }
 

@@ -10,6 +10,7 @@ import type { Logger } from "../../lib/logger.ts";
 import { errorCode } from "../../lib/system_errors.ts";
 import { clientOf } from "./client_certificate.ts";
 import type { TlsCredentials, TlsMaterial } from "./credentials.ts";
+import { restricted, type TlsRestrictions } from "./restrictions.ts";
 
 export interface TlsServerOptions {
   readonly credentials: TlsCredentials;
@@ -17,6 +18,7 @@ export interface TlsServerOptions {
   readonly acceptsPlain: boolean;
   /** What clients can choose to speak inside, the best first, such as `h2`; without it they are not asked. */
   readonly protocols?: readonly string[] | undefined;
+  readonly restrictions?: TlsRestrictions | undefined;
   readonly logger: Logger;
 }
 
@@ -70,7 +72,7 @@ export class TlsServerSide {
     this.shaking.delete(place);
     if (done === undefined) return void socket.destroy();
     socket.pause();
-    done(socket, clientOf(socket));
+    done(socket, restricted(clientOf(socket), socket, this.options.restrictions));
   }
 
   /** A server that never listens: it is handed its connections. */
@@ -92,6 +94,7 @@ export class TlsServerSide {
     const server = createServer({
       ...material,
       minVersion: "TLSv1.2",
+      ...this.options.restrictions?.handshake,
       requestCert: true,
       rejectUnauthorized: false, // the answer to a request can say what is wrong, an alert cannot
       handshakeTimeout: handshakeMs,

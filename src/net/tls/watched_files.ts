@@ -18,6 +18,8 @@ export interface WatchOptions<M extends ClientMaterial> {
   readonly usages: () => readonly Usage[];
   /** Narrows what was read to what is needed; throws TLS_FAILED where something is missing. */
   readonly need: (material: ClientMaterial) => M;
+  /** Whether the certificate may come from a CA that is not in the CA file. */
+  readonly skipsIssuer?: () => boolean;
   readonly logger: Logger;
 }
 
@@ -68,7 +70,9 @@ export class WatchedFiles<M extends ClientMaterial> implements TlsCredentials<M>
     const { paths, usages, need } = this.options;
     const found = readMaterial(paths);
     const material = need(found);
-    checkMaterial(found, paths, usages());
+    const { ca = "", ...own } = found;
+    for (const part of this.options.skipsIssuer?.() === true ? [{ ca }, own] : [found])
+      checkMaterial(part, paths, usages());
     return material;
   }
 

@@ -5,7 +5,7 @@ import type { MemberRecord } from "../../service/cluster/member_record.ts";
 import { changeMembers } from "../../service/cluster/members.ts";
 import { clusterCallOf, type EtcdContext, headerOf } from "./context.ts";
 import { EtcdError, etcdError, type EtcdErrorName } from "./errors.ts";
-import { defaultServiceAddress, type Members } from "./members.ts";
+import type { Members } from "./members.ts";
 import {
   MemberAddRequest,
   MemberAddResponse,
@@ -21,7 +21,7 @@ import {
 } from "./proto/cluster_messages.ts";
 import type { Id } from "./proto/schema.ts";
 import { type Rpc, unary } from "./rpc.ts";
-import { addressOfUrl } from "../../lib/member_url.ts";
+import { addressOfUrl, freeServiceAddress } from "../../lib/member_url.ts";
 import { ensureRoot } from "./permission.ts";
 import { newestRecords } from "../../service/cluster/records.ts";
 import { auditChange } from "../../service/access/audit.ts";
@@ -138,7 +138,8 @@ function serverOf(
   const replicate = addressOfUrl(peerURLs[0] ?? "") ?? "";
   const { retired } = node.status(0).members;
   const id = Math.max(0, ...node.servers.map((server) => server.id), ...retired) + 1;
-  return { id, replicate, service: defaultServiceAddress(replicate) };
+  const taken = node.servers.flatMap((server) => [server.replicate, server.service]);
+  return { id, replicate, service: freeServiceAddress(replicate, taken) };
 }
 
 /** Authorizes a change of members, and checks that the URLs are valid and not another member's. Returns all members. */

@@ -1,4 +1,5 @@
 /** The Maintenance service of etcd, as far as a store in memory needs any. */
+import type { NodeMetrics } from "../../node/mod.ts";
 import { createHash } from "node:crypto";
 import { ByteWriter } from "../../lib/byte_writer.ts";
 import { crc32 } from "../../lib/checksum.ts";
@@ -114,16 +115,19 @@ function notHere(reason: string): EtcdError {
   return new EtcdError(grpcCodes.unimplemented, `etcdserver: ${reason}`);
 }
 
+/** The sizes that etcd reports for its database file. Bytes. */
+export function databaseSizes({ memory }: NodeMetrics): { readonly dbSize: number; readonly dbSizeInUse: number } {
+  return { dbSize: Math.max(sizeMin, memory.values + memory.history), dbSizeInUse: Math.max(sizeMin, memory.values) };
+}
+
 function statusOf(context: EtcdContext): Partial<MessageOf<typeof StatusResponse>> {
   const { node, group: wanted } = context.service;
   const group = node.hosts(wanted) ? wanted : 0;
   const status = node.status(group);
-  const { memory } = node.metrics(group);
   return {
     header: headerOf(context),
     version: etcdVersion,
-    dbSize: Math.max(sizeMin, memory.values + memory.history),
-    dbSizeInUse: Math.max(sizeMin, memory.values),
+    ...databaseSizes(node.metrics(group)),
     dbSizeQuota: (node.spaces.byId(group)?.quotaBytes ?? 0) || context.settings.quotaBytes,
     storageVersion: etcdClusterVersion,
     downgradeInfo: { enabled: false, targetVersion: "" },

@@ -9,9 +9,9 @@ import { changeMembers } from "../../service/cluster/members.ts";
 import type { ServiceContext } from "../../service/context.ts";
 import { groupZero } from "../../service/group.ts";
 import { levelOf } from "../../wire/mod.ts";
-import { defaultServiceAddress, type Members, statusTimeoutMs } from "./members.ts";
+import { type Members, statusTimeoutMs } from "./members.ts";
 import type { EtcdSettings } from "./settings.ts";
-import { addressOfUrl } from "../../lib/member_url.ts";
+import { addressOfUrl, freeServiceAddress } from "../../lib/member_url.ts";
 
 /** Unfinished work is retried with exponential backoff between these intervals. Milliseconds. */
 const retryMs = { min: 100, max: 2000 };
@@ -102,7 +102,7 @@ export class MemberUpkeep {
     const replicate = addressOfUrl(this.members.recordOf(id).updatedURLs?.[0] ?? "");
     if (id === node.id || replicate === null || replicate === old) return true;
     const withOldPort = replicate.replace(/:\d+$/, oldService.slice(oldService.lastIndexOf(":")));
-    for (const service of new Set([withOldPort, defaultServiceAddress(replicate)])) {
+    for (const service of new Set([withOldPort, freeServiceAddress(replicate, [])])) {
       const status = await router.http.get({ id, replicate, service }, "/api/status", statusTimeoutMs);
       if (!isRecord(status) || status["node_id"] !== id || status["cluster_id"] !== node.status(groupZero).cluster_id)
         continue;

@@ -127,8 +127,3 @@ export class Members {
     return `${this.own.scheme}://${address}`;
   }
 }
-
-/** The service address of a node that is known only by its replication address: the default is 1000 ports higher. */
-export function defaultServiceAddress(replicate: string): string {
-  return replicate.replace(/\d+$/, (port) => String(Number(port) + (Number(port) > 64_535 ? -1000 : 1000)));
-}

@@ -1,5 +1,6 @@
 /** The API of etcd on a port of its own. Only nodes that are asked for it load this. */
-export { type EtcdServer, type EtcdServerOptions, startEtcdServer } from "./server.ts";
+export { etcdVersion } from "./maintenance_service.ts";
+export { type EtcdListener, type EtcdServer, type EtcdServerOptions, startEtcdServer } from "./server.ts";
 export { AuthenticateRequest, AuthenticateResponse } from "./proto/auth_messages.ts";
 export { rightOf } from "./auth_service.ts";
 export { StoredLease, StoredRole, StoredUser } from "./proto/stored_messages.ts";

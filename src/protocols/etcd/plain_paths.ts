@@ -3,7 +3,7 @@ import { ProaError } from "../../lib/errors.ts";
 import { ServerResponse } from "../../net/http/response.ts";
 import type { ServerRequest } from "../../net/http/types.ts";
 import type { ServiceContext } from "../../service/context.ts";
-import { scrapeMetrics } from "../../service/metrics/scrape.ts";
+import type { Scrape } from "../../service/metrics/scrape.ts";
 import { clusterCallOf } from "./context.ts";
 import { statusOfError } from "./errors.ts";
 import { errorAnswer, wrongMethod } from "./json_gateway.ts";
@@ -29,6 +29,7 @@ export class PlainPaths {
   constructor(
     private readonly service: ServiceContext,
     private readonly contextOf: ContextOf,
+    private readonly scrape: Scrape,
   ) {}
 
   answer(request: ServerRequest, path: string): ServerResponse | Promise<ServerResponse> {
@@ -37,12 +38,11 @@ export class PlainPaths {
     return request.method === "GET" || request.method === "HEAD" ? found(request) : wrongMethod("GET");
   }
 
-  /** Those of the service port, for the same clients. */
   private async metrics(request: ServerRequest): Promise<ServerResponse> {
     const { headers, client } = request;
     const context = this.contextOf({ client, metadata: (name) => headers.get(name) });
     try {
-      const metrics = await scrapeMetrics(clusterCallOf(context), headers.get("accept"));
+      const metrics = await this.scrape(clusterCallOf(context), headers.get("accept"));
       return new ServerResponse(metrics.text, {
         headers: { "content-type": metrics.contentType, "cache-control": "no-store" },
       });

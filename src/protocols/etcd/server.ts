@@ -2,14 +2,15 @@
 import { ProaError } from "../../lib/errors.ts";
 import type { ClientConnection } from "../../net/http/client_connection.ts";
 import { ServerResponse } from "../../net/http/response.ts";
-import type { ConnectionLimit, ServerRequest } from "../../net/http/types.ts";
-import { grpcCodes, serveHttp2 } from "../../net/http2/mod.ts";
+import type { ConnectionLimit, HttpServer, ServerRequest } from "../../net/http/types.ts";
+import { grpcCodes, type GrpcMethod, serveHttp2 } from "../../net/http2/mod.ts";
 import type { Runtime } from "../../runtime/runtime.ts";
 import { Caller } from "../../service/access/caller.ts";
 import { Admission } from "../../service/access/origin_check.ts";
 import { checkClient, type ServiceTls } from "../../service/access/tls.ts";
 import { deny } from "../../service/call.ts";
 import type { ServiceContext } from "../../service/context.ts";
+import { scraper } from "../../service/metrics/scrape.ts";
 import { authService } from "./auth_service.ts";
 import { Clients } from "./clients.ts";
 import { clusterService } from "./cluster_service.ts";
@@ -25,9 +26,12 @@ import { lockService } from "./lock_service.ts";
 import { maintenanceService } from "./maintenance_service.ts";
 import { MemberUpkeep } from "./member_upkeep.ts";
 import { Members } from "./members.ts";
+import { etcdMetrics } from "./metrics.ts";
+import { PeerSamples } from "./peer_samples.ts";
 import { PlainPaths } from "./plain_paths.ts";
 import { grpcMethodOf, type Rpc } from "./rpc.ts";
 import { type EtcdOptions, etcdSettings, messageBytesMaxOf } from "./settings.ts";
+import { Traffic } from "./traffic.ts";
 import { watchService } from "./watch_service.ts";
 
 const http2Limits = {
@@ -42,17 +46,35 @@ const http2Limits = {
 /** Requests that can have large responses. A connection delays them while its client is not reading. */
 const pacedPaths = /^\/(?:etcdserverpb\.KV\/(?:Range|Txn)|v3\w*\/kv\/(?:range|txn)|metrics)/;
 
-export interface EtcdServerOptions {
+export interface EtcdListener {
+  readonly hostname: string;
+  readonly port: number;
+  /** Default: no TLS. */
+  readonly tls?: Omit<ServiceTls, "security"> | null;
+  /** `http` omits gRPC. `metrics` serves only metrics, probes and the version. Default: `all`. */
+  readonly serves?: "all" | "http" | "metrics";
+}
+
+/** The handlers that all listeners share. */
+interface Api {
+  readonly methods: ReadonlyMap<string, GrpcMethod>;
+  readonly gateway: JsonGateway | null;
+  readonly plain: PlainPaths;
+  readonly traffic: Traffic;
+  readonly messageBytesMax: number;
+}
+
+export interface EtcdServerOptions extends EtcdListener {
   /** What the service port serves with. */
   readonly service: ServiceContext;
   readonly runtime: Pick<Runtime, "serve" | "listen">;
   /** The space of calls that name none; left out: `default`. */
   readonly space?: string;
   readonly settings?: EtcdOptions | undefined;
-  /** Null where the node does not speak TLS. */
-  readonly tls?: ServiceTls | null;
-  readonly hostname: string;
-  readonly port: number;
+  /** Further listeners, besides the one that these options describe. */
+  readonly others?: readonly EtcdListener[];
+  /** Reported as the quota if there is none. Bytes. */
+  readonly memoryLimitBytes?: number;
   /** Where clients reach this port, as `host:port`. */
   readonly address: string;
   readonly allowedHosts: readonly string[];
@@ -67,19 +89,67 @@ export interface EtcdServer {
 
 /** Listens. Throws a {@link ProaError} with PORT_BUSY when the port is taken. */
 export async function startEtcdServer(options: EtcdServerOptions): Promise<EtcdServer> {
-  const { service, runtime, tls = null, hostname, port, connectionLimit } = options;
-  const { node, clock } = service;
+  const { service, tls = null, others = [], memoryLimitBytes = null } = options;
+  const { clock } = service;
   const settings = etcdSettings(options.settings);
   const messageBytesMax = messageBytesMaxOf(settings);
   const jsonBytesMax = Math.ceil(1.5 * messageBytesMax); // Base64 adds a third.
   const members = new Members(service, { address: options.address, scheme: tls === null ? "http" : "https", settings });
   const { contextOf } = new Clients(service, { settings, level: new FeatureLevel(service) }, options.space);
-  const rpcs = rpcsOf(members)
+  const traffic = new Traffic();
+  const rpcs = rpcsOf(members, traffic)
     .map((rpc) => intercepted(rpc, members))
-    .map((rpc) => counted(rpc, service.requests));
+    .map((rpc) => counted(rpc, service.requests, traffic));
+  const receive = (request: ServerRequest): Promise<Uint8Array> =>
+    service.bodies.receive(request, {
+      action: "read the request",
+      what: "the body",
+      bytesMax: jsonBytesMax,
+      deadline: clock.now() + service.limits.timeoutMsDefault,
+    });
+  const peers = new PeerSamples(service);
+  const metrics = etcdMetrics(traffic, peers, settings.quotaBytes > 0 ? settings.quotaBytes : memoryLimitBytes);
+  const api = {
+    methods: new Map(rpcs.map((rpc) => [rpc.path, grpcMethodOf(rpc, contextOf)])),
+    gateway: settings.hasGateway ? new JsonGateway(rpcs, receive, contextOf, clock) : null,
+    plain: new PlainPaths(service, contextOf, scraper(metrics, settings.hasPublicMetrics ? "nothing" : "user")),
+    traffic,
+    messageBytesMax,
+  };
+  const first = serve(options, api, options);
+  const servers = [first];
+  const close = (): Promise<unknown> => Promise.all(servers.map((server) => server.stop()));
+  try {
+    for (const listener of others) servers.push(serve(listener, api, options));
+    await Promise.all(servers.map(({ bound }) => bound));
+  } catch (error) {
+    await close();
+    throw error;
+  }
+  const upkeep = new MemberUpkeep(service, members, settings);
+  peers.start();
+  return {
+    port: first.port,
+    async stop() {
+      upkeep.stop();
+      peers.stop();
+      await close();
+    },
+  };
+}
+
+function serve(
+  { hostname, port, tls = null, serves = "all" }: EtcdListener,
+  api: Api,
+  options: EtcdServerOptions,
+): HttpServer {
+  const { service, runtime, connectionLimit } = options;
+  const { node } = service;
+  const { methods, plain, traffic, messageBytesMax } = api;
+  const gateway = serves === "metrics" ? null : api.gateway;
   const admission = new Admission({ hostname, allowedHosts: options.allowedHosts, servers: () => node.servers });
   const http2 = serveHttp2({
-    methods: new Map(rpcs.map((rpc) => [rpc.path, grpcMethodOf(rpc, contextOf)])),
+    methods: serves === "all" ? methods : new Map(),
     messageBytesMax,
     receivingBytesMax: service.limits.receivingBytesMax,
     // Clients put addresses of many forms where a host belongs, and none of them is a browser: those say where they come from.
@@ -94,19 +164,6 @@ export async function startEtcdServer(options: EtcdServerOptions): Promise<EtcdS
     isPaced: (path) => pacedPaths.test(path),
     fetch,
   });
-  const gateway = new JsonGateway(
-    rpcs,
-    (request) =>
-      service.bodies.receive(request, {
-        action: "read the request",
-        what: "the body",
-        bytesMax: jsonBytesMax,
-        deadline: clock.now() + service.limits.timeoutMsDefault,
-      }),
-    contextOf,
-    clock,
-  );
-  const plain = new PlainPaths(service, contextOf);
   async function fetch(request: ServerRequest): Promise<ServerResponse> {
     const refusal = admit(service, request.client, () => {
       admission.check(request.headers);
@@ -115,10 +172,11 @@ export async function startEtcdServer(options: EtcdServerOptions): Promise<EtcdS
     const { status, headers, body } = refusal === null ? await answer(request, gateway, plain) : forbidden(refusal);
     return new ServerResponse(body, { status, headers: { ...headers, ...admission.headersFor(request.headers) } });
   }
-  const server = runtime.serve({
+  const listen = tls?.listen ?? runtime.listen;
+  return runtime.serve({
     hostname,
     port,
-    listen: tls?.listen ?? runtime.listen,
+    listen: serves === "all" ? traffic.metered(listen) : listen,
     fetch,
     http2,
     ...(connectionLimit && { connectionLimit }),
@@ -127,22 +185,13 @@ export async function startEtcdServer(options: EtcdServerOptions): Promise<EtcdS
       open: (socket) => ({ message: () => socket.close(1003, ""), close: () => undefined }),
     },
   });
-  await server.bound;
-  const upkeep = new MemberUpkeep(service, members, settings);
-  return {
-    port: server.port,
-    async stop() {
-      upkeep.stop();
-      await server.stop();
-    },
-  };
 }
 
-function rpcsOf(members: Members): readonly Rpc[] {
+function rpcsOf(members: Members, traffic: Traffic): readonly Rpc[] {
   return [
     ...authService(),
     ...kvService(),
-    ...watchService(),
+    ...watchService(traffic),
     ...leaseService(),
     ...clusterService(members),
     ...maintenanceService(),
@@ -152,10 +201,10 @@ function rpcsOf(members: Members): readonly Rpc[] {
   ];
 }
 
-async function answer(request: ServerRequest, gateway: JsonGateway, plain: PlainPaths): Promise<ServerResponse> {
+async function answer(request: ServerRequest, gateway: JsonGateway | null, plain: PlainPaths): Promise<ServerResponse> {
   if (request.method === "OPTIONS") return new ServerResponse(null); // a browser asks what it may send: the headers say it
   const path = new URL(request.url).pathname;
-  return (await gateway.answer(request, path)) ?? plain.answer(request, path);
+  return (await gateway?.answer(request, path)) ?? plain.answer(request, path);
 }
 
 /** Runs the checks of origin and certificate. Returns and audits their denial. */

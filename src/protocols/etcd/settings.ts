@@ -19,6 +19,10 @@ export interface EtcdSettings {
   readonly learnersMax: number;
   /** Puts are refused once the keys and values of a space would exceed this size. 0 means no quota. Bytes. */
   readonly quotaBytes: number;
+  /** Whether calls are also served as JSON under `/v3/`. */
+  readonly hasGateway: boolean;
+  /** Whether `/metrics` needs no user when authentication is enabled, as in etcd. */
+  readonly hasPublicMetrics: boolean;
 }
 
 /** Settings that are left out or undefined take their defaults. */
@@ -34,6 +38,8 @@ export function etcdSettings({
   tokenTtlMs = 3_600_000,
   learnersMax = Infinity,
   quotaBytes = 0,
+  hasGateway = true,
+  hasPublicMetrics = false,
 }: EtcdOptions = {}): EtcdSettings {
   return {
     name,
@@ -45,6 +51,8 @@ export function etcdSettings({
     tokenTtlMs,
     learnersMax,
     quotaBytes,
+    hasGateway,
+    hasPublicMetrics,
   };
 }
 

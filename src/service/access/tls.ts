@@ -30,7 +30,7 @@ export const tlsHeader = "x-proa-tls";
 const openPaths: ReadonlySet<string> = new Set(["/livez", "/readyz", "/v1/join"]);
 
 /** Throws UNAUTHORIZED for a client that this node does not serve. */
-export function checkClient(client: ClientConnection, path: string, tls: ServiceTls): void {
+export function checkClient(client: ClientConnection, path: string, tls: Omit<ServiceTls, "security">): void {
   if (!client.isEncrypted) {
     if (tls.acceptsPlain) return;
     throw unauthorized(

@@ -12,8 +12,8 @@ export const contentTypes: Readonly<Record<Format, string>> = {
 };
 
 /** Metrics without a value are left out. */
-export function exposition(readings: Readings, format: Format): string {
-  return expose(metrics, readings, format);
+export function exposition(readings: Readings, format: Format, extra: readonly Metric[] = []): string {
+  return expose([...metrics, ...extra], readings, format);
 }
 
 /** Formats any table of metrics. */
@@ -27,7 +27,7 @@ export function expose<Source>(table: readonly Metric<Source>[], readings: Sourc
 
 function head({ name, type, unit, help }: Metric<never>, format: Format): string {
   if (format === "prometheus") return `# HELP ${name} ${escapeHelp(help)}\n# TYPE ${name} ${type}\n`;
-  const family = name.replace(/_total$/, "");
+  const family = type === "counter" ? name.replace(/_total$/, "") : name;
   const unitLine = unit === undefined ? "" : `# UNIT ${family} ${unit}\n`;
   return `# TYPE ${family} ${type}\n${unitLine}# HELP ${family} ${escapeLabel(help)}\n`;
 }

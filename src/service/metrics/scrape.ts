@@ -1,40 +1,49 @@
 /** Collects the metrics of this node. It needs no leader and contacts no other node. */
+import type { Need } from "../access/need.ts";
 import { backupStatus } from "../backup/schedule.ts";
 import { groupZero } from "../group.ts";
-import { operation } from "../operation.ts";
+import { type Operation, operation } from "../operation.ts";
 import { acceptedFormat } from "./accepted_format.ts";
 import { contentTypes, exposition } from "./exposition.ts";
 import { inTime } from "./in_time.ts";
+import type { Metric } from "./metric.ts";
 
 /** The input is the `Accept` header of the request. */
-export const scrapeMetrics = operation<string | null, { readonly contentType: string; readonly text: string }>({
-  action: "read the metrics",
-  need: "user",
-  async run(call, accept) {
-    const { node, clock, machine, requests, watches } = call.context;
-    const [process, data] =
-      machine === null
-        ? [null, null]
-        : await Promise.all([inTime(machine.process(), clock), inTime(machine.data(), clock)]);
-    const format = acceptedFormat(accept);
-    const readings = {
-      status: node.status(groupZero),
-      node: node.metrics(groupZero),
-      requests,
-      backup: backupStatus(node),
-      watchers: watches.count,
-      others: node.spaces.list
-        .filter(({ id }) => node.hosts(id))
-        .map(({ id, name: space, quotaBytes: quota }) => ({
-          space,
-          quota,
-          status: node.status(id),
-          node: node.metrics(id),
-        })),
-      process,
-      data,
-      certificates: call.context.certificates(),
-    };
-    return { contentType: contentTypes[format], text: exposition(readings, format) };
-  },
-});
+export type Scrape = Operation<string | null, { readonly contentType: string; readonly text: string }>;
+
+export const scrapeMetrics = scraper([], "user");
+
+/** Serves the metrics of the node, followed by `extra`. */
+export function scraper(extra: readonly Metric[], need: Need): Scrape {
+  return operation({
+    action: "read the metrics",
+    need,
+    async run(call, accept) {
+      const { node, clock, machine, requests, watches } = call.context;
+      const [process, data] =
+        machine === null
+          ? [null, null]
+          : await Promise.all([inTime(machine.process(), clock), inTime(machine.data(), clock)]);
+      const format = acceptedFormat(accept);
+      const readings = {
+        status: node.status(groupZero),
+        node: node.metrics(groupZero),
+        requests,
+        backup: backupStatus(node),
+        watchers: watches.count,
+        others: node.spaces.list
+          .filter(({ id }) => node.hosts(id))
+          .map(({ id, name: space, quotaBytes: quota }) => ({
+            space,
+            quota,
+            status: node.status(id),
+            node: node.metrics(id),
+          })),
+        process,
+        data,
+        certificates: call.context.certificates(),
+      };
+      return { contentType: contentTypes[format], text: exposition(readings, format, extra) };
+    },
+  });
+}

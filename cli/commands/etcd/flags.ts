@@ -1,0 +1,73 @@
+/** Typed access to etcd's settings. It tracks which settings were read, so that the others can be logged. */
+import { assert } from "../../../src/lib/assert.ts";
+import { ProaError } from "../../../src/lib/errors.ts";
+import { InvalidValueError, type Parse } from "../../parser/command.ts";
+import { flagNames } from "./flag_names.ts";
+
+/** A setting as it was given. `source` is the flag, the variable or the key in the file. */
+export interface Given {
+  readonly name: string | null;
+  readonly text: string;
+  readonly source: string;
+}
+
+export class EtcdFlags {
+  /** Messages for the log about settings that were changed to fit. */
+  readonly notes: string[] = [];
+  private readonly used = new Set<Given>();
+
+  /** A later setting overrides an earlier one. */
+  constructor(private readonly given: readonly Given[]) {}
+
+  /** The settings that nothing has read. */
+  get unused(): readonly string[] {
+    const unused = this.given.filter((given) => given.text !== "" && !this.used.has(given));
+    return [...new Set(unused.map(({ source }) => source))];
+  }
+
+  /** Undefined if the flag is absent or empty. Throws USAGE for an invalid value. */
+  get<T>(name: string, parse: Parse<T>): T | undefined {
+    assert(flagNames.includes(name), "the flag is not in the table of etcd's flags");
+    const given = this.given.findLast((other) => other.name === name);
+    if (given === undefined || given.text.trim() === "") return undefined;
+    this.used.add(given);
+    try {
+      return parse(given.text.trim());
+    } catch (error) {
+      if (!(error instanceof InvalidValueError)) throw error;
+      throw usage(`Invalid value ${JSON.stringify(given.text)} for ${given.source}: ${error.message}`);
+    }
+  }
+
+  text(name: string): string | undefined {
+    return this.get(name, String);
+  }
+
+  isOn(name: string, byDefault = false): boolean {
+    return this.get(name, goBoolean) ?? byDefault;
+  }
+
+  list<T>(name: string, parse: Parse<T>): readonly T[] {
+    const split = (text: string): readonly string[] => [...new Set(text.split(/\s*,\s*/))].filter(Boolean);
+    return this.get(name, (text) => split(text).map((item) => parse(item))) ?? [];
+  }
+}
+
+export function usage(message: string, hint = "see docs/guides/migrating_from_etcd.md"): ProaError {
+  return new ProaError("USAGE", message, { hint });
+}
+
+const unitMs: Readonly<Record<string, number>> = { ns: 1e-6, us: 1e-3, µs: 1e-3, ms: 1, s: 1e3, m: 6e4, h: 36e5 };
+
+/** The milliseconds of a duration in Go's notation, such as `1h30m`. */
+export function goDuration(text: string): number {
+  const part = /(\d+(?:\.\d*)?|\.\d+)(ns|us|µs|ms|s|m|h)/g;
+  if (text !== "0" && text.replace(part, "") !== "") throw new InvalidValueError("expected a duration such as 1h30m");
+  return [...text.matchAll(part)].reduce((sum, [, count, unit = ""]) => sum + Number(count) * (unitMs[unit] ?? 0), 0);
+}
+
+function goBoolean(text: string): boolean {
+  if (/^(?:1|t|true|yes|on)$/i.test(text)) return true;
+  if (/^(?:0|f|false|no|off)$/i.test(text)) return false;
+  throw new InvalidValueError("expected true or false");
+}

@@ -1,0 +1,32 @@
+/** Translates the flags of `etcdutl snapshot restore` into those of `proa snapshot restore`. */
+import type { NodeSettingValues } from "../../config/node_settings.ts";
+import type { Environment } from "../../context.ts";
+import { kebabCase } from "../../parser/command.ts";
+import { EtcdFlags, usage } from "./flags.ts";
+import { dataDirectoryOf, initialClusterOf } from "./initial_cluster.ts";
+
+const names = ["name", "dataDir", "initialCluster", "initialClusterToken", "initialAdvertisePeerUrls"] as const;
+
+type Target = Partial<Pick<NodeSettingValues, "id" | "servers" | "data">> & { readonly token: string };
+
+/** Returns `options` unchanged if they contain none of etcdutl's flags. */
+export function withEtcdutlFlags<T extends Target & Record<(typeof names)[number], string | undefined>>(
+  options: T,
+  env: Environment,
+): T {
+  const given = names.flatMap((name) => {
+    const text = options[name];
+    return text === undefined ? [] : [{ name: kebabCase(name), text, source: `--${kebabCase(name)}` }];
+  });
+  const [first] = given;
+  if (first === undefined) return options;
+  if ((options.id ?? options.servers ?? options.data) !== undefined || options.token !== "") {
+    throw usage(
+      `${first.source} cannot be combined with --id, --servers, --data or --token`,
+      "use either those flags or --name, --initial-cluster, --data-dir and --initial-cluster-token",
+    );
+  }
+  const flags = new EtcdFlags(given);
+  const { self, servers, token } = initialClusterOf(flags, env);
+  return { ...options, id: self.id, servers, token, data: dataDirectoryOf(flags) };
+}

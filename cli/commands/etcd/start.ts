@@ -1,0 +1,157 @@
+/** Translates the configuration of an etcd member into node settings, and starts the node. */
+import { resolve } from "node:path";
+import { ProaError } from "../../../src/lib/errors.ts";
+import { isLoopbackName } from "../../../src/lib/hosts.ts";
+import { formatHostPort } from "../../../src/local/server_list.ts";
+import type { NodeTlsSettings } from "../../../src/net/tls/node_tls.ts";
+import type { Node } from "../../../src/node/mod.ts";
+import { parseAddress } from "../../../src/server/addresses.ts";
+import type { EtcdListenAddress } from "../../../src/server/settings.ts";
+import { hasIdentity, refuseEtcdDirectory } from "../../../src/storage/mod.ts";
+import type { NodeSettingValues } from "../../config/node_settings.ts";
+import { sourcedSettings } from "../../config/resolve.ts";
+import type { Context, Environment } from "../../context.ts";
+import { out } from "../../output/output.ts";
+import { productVersion } from "../../version.ts";
+import type { Variant } from "../node/run.ts";
+import { startNodeWith } from "../node/start.ts";
+import { type EtcdFlags, usage } from "./flags.ts";
+import { dataDirectoryOf, nameOf } from "./initial_cluster.ts";
+import { entryOf } from "./membership.ts";
+import { clientTlsOf, peerTlsOf, refuseUnenforced, selfSignerOf } from "./security.ts";
+import { readFlags } from "./sources.ts";
+import { logWriterOf, retentionOf, tuningOf } from "./tuning.ts";
+import { defaultClientUrl, listenersOf, type MemberUrl, memberUrl, peerListenerOf } from "./urls.ts";
+
+interface Ports {
+  readonly peer: MemberUrl;
+  readonly listeners: readonly EtcdListenAddress[];
+  readonly clientTls: NodeTlsSettings | null;
+  /** For the peer port and the service port. */
+  readonly peerTls: NodeTlsSettings | null;
+}
+
+export async function startAsEtcd(argv: readonly string[], context: Context): Promise<void> {
+  const flags = await readFlags(argv, context.env);
+  if (flags.isOn("version")) {
+    const { etcdVersion } = await import("../../../src/protocols/etcd/mod.ts");
+    out(`etcd Version: ${etcdVersion}\nproa Version: ${productVersion}\n`);
+    return;
+  }
+  const data = dataDirectoryOf(flags);
+  refuseEtcdDirectory(data);
+  refuseUnsupported(flags);
+  const ports = await portsOf(flags, context.env);
+  const settings = { ...tuningOf(flags), ...networkOf(flags, ports), data };
+  const { clusterId, ...entry } = hasIdentity(data) ? {} : await entryOf(flags, ports.peerTls, context.env);
+  const variant = variantOf(flags, ports, clusterId);
+  const unset = { config: undefined, allowFaults: undefined, token: undefined, tokenFile: undefined };
+  try {
+    await startNodeWith({ ...settings, ...entry, ...unset, newCa: false, exitWithParent: false, variant }, context);
+  } catch (error) {
+    const hint = error instanceof ProaError ? hintFor(error) : null;
+    throw error instanceof ProaError && hint !== null
+      ? new ProaError(error.code, error.message, { hint, cause: error })
+      : error;
+  }
+}
+
+/** Replaces hints that name flags of `proa node start`. */
+function hintFor({ code, hint }: ProaError): string | null {
+  if (code === "PORT_BUSY")
+    return "a member needs its listen URLs and a service port, by default the peer port + 1000; see PROA_SERVERS in docs/guides/migrating_from_etcd.md";
+  if (hint?.includes("--cluster-key-file") !== true) return null;
+  return "use https peer URLs, set PROA_CLUSTER_KEY_FILE on every member, or accept the risk with PROA_INSECURE=true";
+}
+
+function refuseUnsupported(flags: EtcdFlags): void {
+  if (flags.isOn("force-new-cluster")) {
+    const hint = `run proa node recover --data ${resolve(dataDirectoryOf(flags))} once, then start without the flag`;
+    throw usage("--force-new-cluster is not supported", hint);
+  }
+  if ((flags.text("proxy") ?? "off") !== "off") throw usage("--proxy is not supported, because there is no v2 API");
+  if ((flags.text("auth-token") ?? "simple") !== "simple")
+    throw usage("--auth-token supports only simple", "remove the flag: tokens are signed and valid on every member");
+}
+
+/** The service port gives access to the data, so it must not admit clients that the client listeners exclude. */
+async function portsOf(flags: EtcdFlags, env: Environment): Promise<Ports> {
+  const [listeners, peer] = [listenersOf(flags), peerListenerOf(flags)];
+  const clientTls = listeners.some(({ https }) => https) ? await clientTlsOf(flags) : null;
+  if (clientTls === null) refuseUnenforced(flags, "client");
+  if (peer.isSecure) return { listeners, peer, clientTls, peerTls: await peerTlsOf(flags) };
+  if (clientTls?.clientCertificates === "required") {
+    flags.notes.push("the peer URL is http, so --cert-file and --trusted-ca-file secure the peer and service ports");
+    return { listeners, peer, clientTls, peerTls: clientTls };
+  }
+  // Packaged configurations often set peer flags for a single member that keeps the default peer URL.
+  if (!isLoopbackName(peer.host)) {
+    refuseUnenforced(flags, "peer");
+    const isLocalOnly = listeners.every(({ host, serves }) => serves === "metrics" || isLoopbackName(host));
+    if (isLocalOnly && sourcedSettings({ typed: {}, env, file: null }).get("insecure")?.value !== true) {
+      throw usage(
+        `Clients are limited to loopback, but the service port would accept any client on ${peer.host}`,
+        "use https peer URLs, or accept this with PROA_INSECURE=true",
+      );
+    }
+  }
+  return { listeners, peer, clientTls, peerTls: null };
+}
+
+function networkOf(flags: EtcdFlags, { peer, listeners, peerTls }: Ports): Partial<NodeSettingValues> {
+  const advertised = flags.list("advertise-client-urls", memberUrl);
+  const clientUrls = advertised.length > 0 ? advertised : flags.list("listen-client-urls", memberUrl);
+  return {
+    etcdName: nameOf(flags),
+    etcdPort: listeners[0]?.port,
+    etcdClientUrls: (clientUrls.length > 0 ? clientUrls : [defaultClientUrl]).map(({ text }) => text),
+    etcdPeerUrls: flags.list("initial-advertise-peer-urls", memberUrl).map(({ text }) => text),
+    listen: { host: peer.host, port: peer.port },
+    listenService: { host: peer.host, port: null },
+    transport: "tcp",
+    cert: peerTls?.cert ?? undefined,
+    key: peerTls?.key ?? undefined,
+    ca: peerTls?.ca ?? undefined,
+  };
+}
+
+function variantOf(flags: EtcdFlags, { listeners, clientTls, peerTls }: Ports, clusterId?: string): Variant {
+  const retention = retentionOf(flags);
+  const hosts = ["host-whitelist", "cors"].flatMap((name) => flags.list(name, String)).filter((host) => host !== "*");
+  if (hosts.length > 0) hosts.push(...flags.list("advertise-client-urls", memberUrl).map(formatHostPort));
+  const hasGateway = flags.isOn("enable-grpc-gateway", true);
+  const selfSign = clientTls === null ? null : selfSignerOf(flags);
+  if (selfSign !== null && peerTls === clientTls)
+    throw usage("--auto-tls with --trusted-ca-file requires https peer URLs");
+  return {
+    writeLog: logWriterOf(flags),
+    stopStatus: 0, // etcd's systemd units treat 143 as a failure.
+    adapt(settings, logger) {
+      for (const note of flags.notes) logger.log("warn", note);
+      if (flags.unused.length > 0)
+        logger.log("info", "etcd settings without effect", { settings: flags.unused.join() });
+      return {
+        ...settings,
+        ...(clusterId !== undefined && { clusterId }),
+        tls: peerTls,
+        allowedHosts: [...(settings.allowedHosts ?? []), ...hosts],
+        etcdListeners: { addresses: listeners, tls: clientTls },
+        etcd: { ...settings.etcd, hasGateway, hasPublicMetrics: true },
+        retention,
+      };
+    },
+    async beforeListening(node) {
+      followAdvertisedUrl(node, flags.list("initial-advertise-peer-urls", memberUrl));
+      await selfSign?.();
+    },
+  };
+}
+
+/** After `member update`, the other members switch to the new address once this node reports it as its own. */
+function followAdvertisedUrl(node: Node, urls: readonly MemberUrl[]): void {
+  const [url] = urls;
+  const self = node.servers.find(({ id }) => id === node.id);
+  if (url === undefined || self === undefined || urls.map(formatHostPort).includes(self.replicate)) return;
+  const service = formatHostPort({ host: url.host, port: parseAddress(self).service.port });
+  node.relocate({ id: node.id, replicate: formatHostPort(url), service });
+}

@@ -1,0 +1,73 @@
+/** Translates etcd's limits, timeouts, compaction and logging flags. Absent flags take etcd's defaults. */
+import { openSync, writeSync } from "node:fs";
+import { errorCode } from "../../../src/lib/system_errors.ts";
+import type { Retention } from "../../../src/server/auto_compaction.ts";
+import { commandCeilings } from "../../../src/wire/limits.ts";
+import type { NodeSettingValues } from "../../config/node_settings.ts";
+import { err, out } from "../../output/output.ts";
+import { choice, integer, signedInteger } from "../../parser/values.ts";
+import { type EtcdFlags, goDuration, usage } from "./flags.ts";
+
+export function tuningOf(flags: EtcdFlags): Partial<NodeSettingValues> {
+  const atMost = (name: string, max: number): number | undefined => {
+    const value = flags.get(name, integer(0)) ?? 0;
+    if (value > max) flags.notes.push(`--${name} is lowered from ${value} to the maximum of ${max}`);
+    return value === 0 ? undefined : Math.min(value, max);
+  };
+  const quota = Number(flags.get("quota-backend-bytes", signedInteger) ?? 0);
+  const progressMs = flags.get("watch-progress-notify-interval", goDuration);
+  const level = flags.get("log-level", choice("debug", "info", "warn", "error", "panic", "fatal"));
+  const format = flags.get("log-format", choice("json", "console")) ?? flags.text("logger");
+  return {
+    heartbeat: flags.get("heartbeat-interval", integer(1, 50_000)) ?? 100,
+    electionTimeout: flags.get("election-timeout", integer(1, 50_000)) ?? 1000,
+    snapshotEntries: atMost("snapshot-count", 1e9),
+    etcdMaxRequestBytes: atMost("max-request-bytes", commandCeilings.valueBytesMax),
+    etcdMaxTxnOps: atMost("max-txn-ops", 32_767),
+    etcdMaxLearners: flags.get("max-learners", integer(0)) ?? 1,
+    etcdQuota: quota > 0 ? quota : undefined,
+    etcdProgressInterval: progressMs === 0 ? undefined : progressMs,
+    etcdTokenTtl: 1000 * (atMost("auth-token-ttl", 365 * 86_400) ?? 300),
+    noAutoCompaction: true,
+    logLevel: flags.isOn("debug") ? "debug" : level === "panic" || level === "fatal" ? "error" : level,
+    logFormat: format === "json" || format === "zap" ? "json" : undefined,
+  };
+}
+
+/** Null if only clients compact. A periodic retention without a unit is in hours. */
+export function retentionOf(flags: EtcdFlags): Retention | null {
+  if (flags.get("auto-compaction-mode", choice("periodic", "revision")) === "revision") {
+    const revisions = flags.get("auto-compaction-retention", integer(0)) ?? 0;
+    return revisions === 0 ? null : { revisions };
+  }
+  const ms = flags.get("auto-compaction-retention", (text) => goDuration(/^\d+$/.test(text) ? `${text}h` : text)) ?? 0;
+  return ms === 0 ? null : { ms };
+}
+
+/** Opens the targets of `--log-outputs`. Null if the log goes to stderr only. */
+export function logWriterOf(flags: EtcdFlags): ((line: string) => void) | null {
+  const targets = ["log-outputs", "log-output"].flatMap((name) => flags.list(name, String));
+  const writers = [...new Set(targets.map(writerTo))];
+  if (writers.every((write) => write === err)) return null;
+  return (line) => {
+    for (const write of writers) write(line);
+  };
+}
+
+function writerTo(target: string): (line: string) => void {
+  if (["default", "stderr", "systemd/journal"].includes(target)) return err;
+  if (target === "stdout") return out;
+  let file: number;
+  try {
+    file = openSync(target, "a", 0o640);
+  } catch (error) {
+    throw usage(`Cannot open the log file ${target}: ${errorCode(error) ?? String(error)}`, "check --log-outputs");
+  }
+  return (line) => {
+    try {
+      writeSync(file, line);
+    } catch {
+      err(line); // A full log disk must not stop the node.
+    }
+  };
+}

@@ -1,0 +1,44 @@
+/** Optional restrictions on the TLS connections that a listener accepts, beyond a certificate from a trusted CA. */
+import { checkServerIdentity, type TlsOptions, type TLSSocket } from "node:tls";
+import type { ClientCertificate, ClientConnection } from "../http/client_connection.ts";
+
+export interface TlsRestrictions {
+  readonly handshake: Pick<TlsOptions, "minVersion" | "maxVersion" | "ciphers">;
+  /** If not empty, a certificate must have one of these common names. */
+  readonly commonNames: readonly string[];
+  /** If not empty, a certificate must be valid for one of these hosts. */
+  readonly hosts: readonly string[];
+  /** Returns why a certificate counts as revoked, or null. */
+  readonly revocationProblem: ((serialNumber: string) => string | null) | null;
+  /** Whether the common name of a certificate authenticates the user of that name. */
+  readonly namesUser: boolean;
+}
+
+/** Returns `client` without its certificate if the restrictions exclude that certificate. */
+export function restricted(client: ClientConnection, socket: TLSSocket, rules?: TlsRestrictions): ClientConnection {
+  const { certificate } = client;
+  if (certificate === null || rules === undefined) return client;
+  const problem = problemOf(certificate, socket, rules);
+  if (problem !== null)
+    return {
+      ...client,
+      certificate: null,
+      certificateProblem: `the certificate of ${certificate.commonName} ${problem}`,
+    };
+  return rules.namesUser ? client : { ...client, certificate: { ...certificate, commonName: "" } };
+}
+
+function problemOf(
+  { commonName, serialNumber }: ClientCertificate,
+  socket: TLSSocket,
+  { commonNames, hosts, revocationProblem }: TlsRestrictions,
+): string | null {
+  if (commonNames.length > 0 && !commonNames.includes(commonName)) return "does not have an allowed common name";
+  const isValidFor = (host: string): boolean => {
+    const shown = socket.getPeerCertificate();
+    // Only alternative names count. Without any, Node.js would fall back to the common name.
+    return checkServerIdentity(host, { ...shown, subject: { ...shown.subject, CN: "" } }) === undefined;
+  };
+  if (hosts.length > 0 && !hosts.some(isValidFor)) return "is not valid for an allowed host name";
+  return revocationProblem?.(serialNumber) ?? null;
+}

@@ -1,0 +1,39 @@
+/** Checks serial numbers against a certificate revocation list in PEM or DER. The file is read again when it changes. */
+import { readFileSync } from "node:fs";
+import { errorCode } from "../../lib/system_errors.ts";
+import { decodeText } from "../../lib/text_encoding.ts";
+import { stateOfFiles } from "./files.ts";
+import { revokedSerialNumbers } from "./issue.ts";
+import { tlsError } from "./pem.ts";
+
+/** Throws TLS_FAILED if the file is unreadable now. While it is unreadable later, every certificate is rejected. */
+export function revocationCheck(path: string): (serialNumber: string) => string | null {
+  const state = (): string => stateOfFiles({ ca: path, cert: null, key: null });
+  let seen = state();
+  let revoked = read(path);
+  if (typeof revoked === "string")
+    throw tlsError(`Cannot read the revocation list ${path}: ${revoked}`, { hint: "name a CRL in PEM or DER" });
+  return (serialNumber) => {
+    const current = state();
+    if (current !== seen || typeof revoked === "string") [seen, revoked] = [current, read(path)];
+    if (typeof revoked === "string") return "cannot be checked, because the revocation list is unreadable";
+    return revoked.has(normalized(serialNumber)) ? "is revoked" : null;
+  };
+}
+
+/** The revoked serial numbers, or why they cannot be read. */
+function read(path: string): ReadonlySet<string> | string {
+  try {
+    const bytes = readFileSync(path);
+    const decoded = decodeText(bytes);
+    const blocks = decoded.ok ? [...decoded.text.matchAll(/-----BEGIN X509 CRL-----([^-]*)/g)] : [];
+    const lists = blocks.length > 0 ? blocks.map(([, base64 = ""]) => Buffer.from(base64, "base64")) : [bytes];
+    return new Set(lists.flatMap(revokedSerialNumbers).map(normalized));
+  } catch (error) {
+    return errorCode(error) ?? "the file is not a CRL"; // the parser throws plain errors
+  }
+}
+
+function normalized(serialNumber: string): string {
+  return serialNumber.toLowerCase().replace(/^0+/, "");
+}

@@ -1,0 +1,74 @@
+/** Counts the calls and bytes of etcd clients, for the metrics under etcd's names. */
+import { Durations } from "../../lib/duration_histogram.ts";
+import type { Listen } from "../../net/http/stream.ts";
+import type { Rpc } from "./rpc.ts";
+
+/** Clients choose this label, so the number of its values is limited. */
+const apiVersionsMax = 16;
+
+export class MethodCounts {
+  readonly labels: Readonly<Record<"grpc_method" | "grpc_service" | "grpc_type", string>>;
+  readonly durations = new Durations();
+  /** By gRPC status code. Sparse. */
+  readonly handled: number[] = [0];
+  started = 0;
+
+  constructor({ path, kind }: Rpc) {
+    const [, service = "", method = ""] = path.split("/");
+    const streamType = /^\/etcdserverpb\.(?:Watch|Lease)\//.test(path) ? "bidi_stream" : "server_stream";
+    this.labels = { grpc_method: method, grpc_service: service, grpc_type: kind === "unary" ? kind : streamType };
+  }
+}
+
+export class Traffic {
+  readonly methods: MethodCounts[] = [];
+  private readonly unknown = { unary: 0, stream: 0 };
+  readonly byApiVersion = new Map([["unknown", this.unknown]]);
+  watches = 0;
+  receivedBytes = 0;
+  sentBytes = 0;
+
+  addCall(kind: Rpc["kind"], apiVersion: string | null): void {
+    const counts = apiVersion === null ? this.unknown : (this.byApiVersion.get(apiVersion) ?? this.add(apiVersion));
+    counts[kind]++;
+  }
+
+  /** Returns `listen` with its bytes counted. */
+  metered(listen: Listen): Listen {
+    return (address, accept) =>
+      listen(address, (stream) => {
+        const receiver = accept({
+          get client() {
+            return stream.client;
+          },
+          get bufferedBytes() {
+            return stream.bufferedBytes;
+          },
+          write: (bytes) => {
+            this.sentBytes += bytes.length;
+            stream.write(bytes);
+          },
+          pause: () => stream.pause(),
+          resume: () => stream.resume(),
+          end: () => stream.end(),
+          destroy: () => stream.destroy(),
+        });
+        return {
+          data: (bytes) => {
+            this.receivedBytes += bytes.length;
+            receiver.data(bytes);
+          },
+          drained: () => receiver.drained(),
+          ended: () => receiver.ended(),
+          closed: () => receiver.closed(),
+        };
+      });
+  }
+
+  private add(apiVersion: string): Record<Rpc["kind"], number> {
+    if (this.byApiVersion.size >= apiVersionsMax || !/^\d[\w.-]{0,15}$/.test(apiVersion)) return this.unknown;
+    const counts = { unary: 0, stream: 0 };
+    this.byApiVersion.set(apiVersion, counts);
+    return counts;
+  }
+}
