@@ -7,7 +7,7 @@ import { crc32 } from "../lib/checksum.ts";
 import { Scratch } from "../lib/scratch.ts";
 import { type KeyRange, type StoredState, keyText } from "../wire/mod.ts";
 import { History } from "./history.ts";
-import { type HistoryView, type KeyView, Views } from "./views/mod.ts";
+import { type HistoryView, type KeyView, type PinnedRows, Views } from "./views/mod.ts";
 import {
   bytesOf,
   type KeyBatch,
@@ -268,6 +268,27 @@ export class KeySpace {
     else scanBoth(this.byBytes, [this.order, this.deletedKeys], bounds, visitKey);
   }
 
+  /**
+   * Counts the keys of `range` at a readable revision: the current count, corrected by the changes since then. Returns
+   * null if there are more than `changesMax` such changes, or if a scan of the range is cheaper.
+   */
+  countAt(revision: number, range: KeyRange, changesMax: number): number | null {
+    const { history, table, versions } = this;
+    const bounds = this.bounds(range);
+    let count = this.order.count(bounds);
+    const first = history.firstFrom(revision + 1);
+    if (history.length - first > Math.min(changesMax, count + this.deletedKeys.count(bounds))) return null;
+    for (let offset = first; offset < history.length; offset++) {
+      const change = history.at(offset);
+      const isDelete = versions.isTombstone(change);
+      if (isDelete === versions.isTombstone(versions.rows.previous(change))) continue; // an overwrite
+      const key = versions.rows.key(change);
+      if (table.compare(key, bounds.start) >= 0 && (bounds.end === null || table.compare(key, bounds.end) < 0))
+        count += isDelete ? 1 : -1;
+    }
+    return count;
+  }
+
   private at(key: KeyNumber, revision: number): Row {
     const row = this.versions.at(this.table.newest(key), revision);
     return this.versions.isTombstone(row) ? noRow : row;
@@ -281,6 +302,11 @@ export class KeySpace {
   /** All keys as they are now, whatever changes later. Takes memory for what changes until it is visited, or closed. */
   view(): KeyView {
     return this.views.openKeys(this.order.clone(), this.revision);
+  }
+
+  /** An empty queue whose versions survive compaction. The caller closes it. */
+  pinRows(): PinnedRows {
+    return this.views.pinRows();
   }
 
   /** The history as it is now, in the same way. */

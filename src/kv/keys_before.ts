@@ -75,6 +75,10 @@ export class KeysBefore implements ReadableKeys {
     this.keys.scanAt(this.revision, range, visit);
   }
 
+  countAt(revision: number, range: KeyRange, changesMax: number): number | null {
+    return this.keys.countAt(revision, range, changesMax);
+  }
+
   scanAt(revision: number, range: KeyRange, visit: VisitKey): void {
     this.keys.scanAt(revision, range, visit);
   }

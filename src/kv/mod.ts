@@ -6,6 +6,7 @@
  *     commands.ts         what puts, deletes and the others do; range_delete.ts, txn.ts, lease_commands.ts: the longer ones
  *     queries.ts          gets and the versions of a key; range_page.ts: listings; changes.ts: watches; lease_queries.ts
  *     long_read.ts        listings that pass over many keys, found in several steps
+ *     range_cursor.ts     ranges of any size, read in place
  *     store_before.ts     what queries see while an entry is applied in slices; keys_before.ts: its keys
  *
  *     store_state.ts      all that is remembered, in parts:
@@ -24,6 +25,7 @@ export type { ImportedLease, ImportedVersion } from "./imported_state.ts";
 export type { LeaseClock } from "./lease_queries.ts";
 export type { LeaseListener, LeaseTime } from "./leases.ts";
 export type { LongRead } from "./long_read.ts";
+export type { CursorRange, RangeCursor } from "./range_cursor.ts";
 export { type ClusterRecord, Records, recordsBytesMax } from "./records.ts";
 export { Spaces, spacesMax } from "./spaces.ts";
 export type * from "./state_machine.ts";

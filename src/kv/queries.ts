@@ -46,6 +46,11 @@ export function answerHistory(keys: ReadableKeys, query: HistoryQuery, answers: 
 export function answerCount(keys: ReadableKeys, query: CountQuery, answers: ByteWriter): boolean {
   const revision = query.revision ?? keys.revision;
   if (!isReadable(keys, revision, answers)) return false;
+  const total = keys.countAt(revision, query, countedKeysMax);
+  if (total !== null) {
+    writeCountAnswer(answers, { revision: keys.revision, count: total, next: null });
+    return false;
+  }
   let count = 0;
   let visited = 0;
   const rest: { next: Uint8Array | null } = { next: null };
@@ -55,8 +60,7 @@ export function answerCount(keys: ReadableKeys, query: CountQuery, answers: Byte
     rest.next = successor(keys.table.bytes(key));
     return false;
   };
-  if (revision === keys.revision) keys.scan(query, visit);
-  else keys.scanAt(revision, query, visit);
+  keys.scanAt(revision, query, visit);
   writeCountAnswer(answers, { revision: keys.revision, count, ...rest });
   return rest.next !== null;
 }

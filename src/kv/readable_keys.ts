@@ -36,4 +36,6 @@ export interface ReadableKeys {
   /** Visits the keys of `range` in the order of their bytes until `visit` returns false. It must not change anything. */
   scan(range: KeyRange, visit: VisitKey): void;
   scanAt(revision: number, range: KeyRange, visit: VisitKey): void;
+  /** Counts without a scan, from at most `changesMax` changes since `revision`. Null if the range must be scanned. */
+  countAt(revision: number, range: KeyRange, changesMax: number): number | null;
 }

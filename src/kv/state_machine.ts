@@ -6,6 +6,7 @@ import type { ImageSink, ImageSource } from "../replica/mod.ts";
 import type { LeaseClock } from "./lease_queries.ts";
 import type { LeaseListener, LeaseTime } from "./leases.ts";
 import type { LongRead } from "./long_read.ts";
+import type { CursorRange, RangeCursor } from "./range_cursor.ts";
 import type { Records } from "./records.ts";
 import type { Spaces } from "./spaces.ts";
 
@@ -74,6 +75,8 @@ export interface StateMachine {
    * all. Changes nothing. Throws {@link CorruptError} when they are none.
    */
   read(queries: Uint8Array, answers: ByteWriter, options: ReadOptions): ReadEnd;
+  /** Opens a cursor, which the caller closes. Null if the revision has not been applied yet. */
+  openRange(range: CursorRange, onPage: (revision: number) => void): RangeCursor | null;
   /** How many bytes valid `commands` would add to {@link StoreMemory.data}, as the keys are now. */
   growthBy(commands: Uint8Array): number;
   /** Whether valid `commands` would make the store grow, counting its history and leases. */

@@ -29,6 +29,7 @@ import { LongRead } from "./long_read.ts";
 import { answerCount, answerGet, answerHistory, isReadable } from "./queries.ts";
 import type { ImageSink, ImageSource, ReadEnd, ReadOptions, StateMachine, StoreMemory } from "./state_machine.ts";
 import { StoreBefore, markOf } from "./store_before.ts";
+import { type CursorRange, RangeCursor } from "./range_cursor.ts";
 import type { Records } from "./records.ts";
 import type { Spaces } from "./spaces.ts";
 import { StoreState } from "./store_state.ts";
@@ -231,6 +232,10 @@ export class Store implements StateMachine {
         unreachable(decoded);
     }
     return "answered";
+  }
+
+  openRange(range: CursorRange, onPage: (revision: number) => void): RangeCursor | null {
+    return range.revision > this.revision ? null : new RangeCursor(this.state.keys, range, onPage);
   }
 
   addsData(commands: Uint8Array): boolean {

@@ -22,6 +22,7 @@ export type {
   TransferOutcome,
   WriteOutcome,
 } from "../replica/mod.ts";
+export type { RangeCursor } from "../kv/mod.ts";
 export type { NodeConfig } from "./config.ts";
 export type { NodeMetrics } from "./metrics.ts";
 export { Node } from "./node.ts";

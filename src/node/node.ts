@@ -6,7 +6,7 @@ import type { Rules } from "../auth/rules.ts";
 import type { EventLog } from "../events/mod.ts";
 import { type Happened } from "../events/mod.ts";
 import { Durations } from "../lib/duration_histogram.ts";
-import type { Records, Spaces, StateMachine } from "../kv/mod.ts";
+import type { CursorRange, RangeCursor, Records, Spaces, StateMachine } from "../kv/mod.ts";
 import type { GroupId, Membership, NodeId, RaftState, Server } from "../raft/mod.ts";
 import type { Transport } from "../transport/mod.ts";
 import {
@@ -325,6 +325,10 @@ export class Node implements NodeService {
     const meta = this.health.outOfService === null ? this.groupOf(group).snapshotMeta() : null;
     const { store } = this.groupOf(group).machine;
     return meta === null ? null : { meta, revision: store.revision, keys: store.keyCount, image: store.image() };
+  }
+
+  openRange(group: GroupId, range: CursorRange): RangeCursor | null {
+    return this.health.outOfService === null ? this.groupOf(group).machine.openRange(range) : null;
   }
 
   onChange(listener: (group: GroupId) => void): () => void {

@@ -2,7 +2,7 @@
 import type { EventLog } from "../events/mod.ts";
 import type { GroupId, Index, NodeId, Role, Server, Term } from "../raft/mod.ts";
 import type { Rules } from "../auth/rules.ts";
-import type { ImageSource, Records, Spaces } from "../kv/mod.ts";
+import type { CursorRange, ImageSource, RangeCursor, Records, Spaces } from "../kv/mod.ts";
 import type { SnapshotMeta } from "../storage/snapshots.ts";
 import type {
   Consistency,
@@ -76,6 +76,11 @@ export interface NodeService {
    * cluster is known yet, and while {@link GroupView.isApplying}.
    */
   openImage(group: GroupId): OpenImage | null;
+  /**
+   * Opens a cursor on the local replica, without authorization; the caller closes it. Null if this node has not
+   * applied the revision or is out of service.
+   */
+  openRange(group: GroupId, range: CursorRange): RangeCursor | null;
   /**
    * Calls `listener` after each change of leader, term, readiness or configuration in a group, and when this node begins or
    * ceases to host it. Changes of the access policy, cluster records and feature level count for group 0; returns how to stop that.

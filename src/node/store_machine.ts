@@ -1,5 +1,5 @@
 /** Adapts the key-value store to the driver, and adds the leader's background work: lease expiry and compaction. */
-import type { LongRead, StateMachine } from "../kv/mod.ts";
+import type { CursorRange, LongRead, RangeCursor, StateMachine } from "../kv/mod.ts";
 import { assert } from "../lib/assert.ts";
 import type { ByteWriter } from "../lib/byte_writer.ts";
 import type { Entry, Index, Millis } from "../raft/mod.ts";
@@ -90,6 +90,10 @@ export class StoreMachine implements Machine {
     });
     if (typeof end !== "string") return (nextAnswers) => this.query(queries, nextAnswers, end);
     return end === "needsClock" ? "needsLeader" : end;
+  }
+
+  openRange(range: CursorRange): RangeCursor | null {
+    return this.store.openRange(range, this.onPage);
   }
 
   snapshot(): ImageSource {

@@ -13,6 +13,8 @@ export interface OrderedKeys<Key> {
   deleteAll(sorted: readonly Key[]): void;
   /** Visits the keys with `start` ≤ key < `end` in order until `visit` returns false; a null `end` is no bound. Changes nothing meanwhile. */
   scan(range: { readonly start: Key; readonly end: Key | null }, visit: (key: Key) => boolean): void;
+  /** How many keys {@link scan} would visit, in logarithmic time. */
+  count(range: { readonly start: Key; readonly end: Key | null }): number;
   /** The keys from `start` on, one by one; nothing may change meanwhile. */
   from(start: Key): IterableIterator<Key>;
   /** The same keys as a set of their own, in constant time: what both share is copied where one of them changes. */
@@ -103,9 +105,33 @@ function keysOf<Key>(loaded: sortedBtree<Key, undefined>): OrderedKeys<Key> {
       if (last === undefined) return; // empty
       tree.forRange(start, last, end === null, (key) => (visit(key) ? undefined : stop));
     },
+    count: ({ start, end }) => Math.max(0, (end === null ? tree.size : rank(tree, end)) - rank(tree, start)),
     from: (start) => tree.keys(start),
     clone: () => keysOf(tree.clone()),
   };
+}
+
+/** A node of sorted-btree, which maintains subtree sizes but has no rank query. The package version is pinned. */
+interface TreeNode<Key> {
+  readonly children?: readonly TreeNode<Key>[];
+  size(): number;
+  /** The position of the first key, or the first child's largest key, that is not less than `key`. */
+  indexOf(key: Key, failXor: 0, order: KeyOrder<Key>): number;
+}
+
+/** How many keys are less than `key`. */
+function rank<Key>(tree: sortedBtree<Key, undefined>, key: Key): number {
+  let less = 0;
+  let node = (tree as unknown as { readonly _root: TreeNode<Key> })._root;
+  for (;;) {
+    const index = node.indexOf(key, 0, tree._compare);
+    const { children } = node;
+    if (children === undefined) return less + index;
+    for (let i = 0; i < index; i++) less += children[i]?.size() ?? 0;
+    const child = children[index];
+    if (child === undefined) return less;
+    node = child;
+  }
 }
 
 const stop = { break: true };

@@ -4,4 +4,5 @@
  */
 export type { HistoryView } from "./history_view.ts";
 export type { KeyView } from "./key_view.ts";
+export type { PinnedRows } from "./pinned_rows.ts";
 export { Views } from "./views.ts";

@@ -5,11 +5,13 @@
 import { HistoryView } from "./history_view.ts";
 import { type KeyNumber, type KeyTable, noRow, type OrderedKeys, type Row, type Versions } from "../memory/mod.ts";
 import { KeyView } from "./key_view.ts";
+import { PinnedRows } from "./pinned_rows.ts";
 import type { ViewPorts } from "./view_ports.ts";
 
 export class Views {
   private keyViews: readonly KeyView[] = [];
   private historyViews: readonly HistoryView[] = [];
+  private pins: readonly PinnedRows[] = [];
   /** Versions that only views need. */
   private readonly forgotten = new Set<Row>();
   /** Keys that only views need. */
@@ -51,6 +53,16 @@ export class Views {
     return view;
   }
 
+  pinRows(): PinnedRows {
+    const pin = new PinnedRows(this.ports, () => {
+      this.pins = this.pins.filter((other) => other !== pin);
+      for (const row of pin.deferredRows.splice(0)) this.drop(row);
+      for (const key of pin.deferredKeys.splice(0)) this.forgetKey(key);
+    });
+    this.pins = [...this.pins, pin];
+    return pin;
+  }
+
   /** To be called before the newest version of a key is replaced or removed. */
   keep(row: Row): void {
     for (const view of this.keyViews) view.keep(row);
@@ -64,13 +76,26 @@ export class Views {
   /** Only views need the version `row`. */
   forget(row: Row): void {
     if (this.isNeeded(row)) this.forgotten.add(row);
-    else this.versions.drop(row);
+    else this.drop(row);
   }
 
   /** Only views need `key`, of which there is no version. */
   forgetKey(key: KeyNumber): void {
     if (this.areOpen) this.gone.add(key);
-    else this.table.delete(key);
+    else this.deleteKey(key);
+  }
+
+  private drop(row: Row): void {
+    for (const pin of this.pins)
+      if (pin.find(this.versions.rows.key(row)) === row) return void pin.deferredRows.push(row);
+    this.versions.drop(row);
+  }
+
+  /** While its deletion was deferred, a key may have been written again, and even deleted again. */
+  private deleteKey(key: KeyNumber): void {
+    if (!this.table.has(key) || this.table.newest(key) !== noRow) return;
+    for (const pin of this.pins) if (pin.find(key) !== noRow) return void pin.deferredKeys.push(key);
+    this.table.delete(key);
   }
 
   private isNeeded(row: Row): boolean {
@@ -83,7 +108,7 @@ export class Views {
   private reconsider(row: Row): void {
     if (!this.forgotten.has(row) || this.isNeeded(row)) return;
     this.forgotten.delete(row);
-    this.versions.drop(row);
+    this.drop(row);
   }
 
   /** A view may be closed before it has visited all. */
@@ -92,7 +117,7 @@ export class Views {
     this.historyViews = this.historyViews.filter((view) => view !== closed);
     for (const row of this.forgotten) this.reconsider(row);
     if (this.areOpen) return;
-    for (const key of this.gone) if (this.table.newest(key) === noRow) this.table.delete(key);
+    for (const key of this.gone) this.deleteKey(key);
     this.gone.clear();
   }
 }

@@ -5,6 +5,7 @@ import { encodeHeaders } from "./hpack_encoder.ts";
 import { type Budget, MessageReader } from "./message_reader.ts";
 import { u32At } from "../../lib/byte_reader.ts";
 import { AnswerFrames } from "./answer_frames.ts";
+import { type MessageSource, sliceBytes, SliceSender } from "./sliced_message.ts";
 import type { HeaderField } from "./static_table.ts";
 import { grpcCodes, type GrpcStatus } from "./status.ts";
 import type { AnswerStream, Http2Handler, RequestReceiver } from "./types.ts";
@@ -31,6 +32,11 @@ export interface GrpcCall extends CallHead {
   end(status?: GrpcStatus): void;
 }
 
+export interface UnaryGrpcCall extends GrpcCall {
+  /** Like {@link respond}, but encodes the message only as fast as the client reads it. Closes `source`. */
+  respondFrom(source: MessageSource): void;
+}
+
 export interface GrpcReceiver {
   /** A message, which the receiver owns. */
   message(bytes: Uint8Array): void;
@@ -44,7 +50,7 @@ export interface GrpcReceiver {
 
 export type GrpcMethod =
   /** Takes one message and answers with {@link GrpcCall.respond} or {@link GrpcCall.end}. May return how to give up, after which no answer is expected. */
-  | { readonly kind: "unary"; readonly call: (message: Uint8Array, call: GrpcCall) => (() => void) | undefined }
+  | { readonly kind: "unary"; readonly call: (message: Uint8Array, call: UnaryGrpcCall) => (() => void) | undefined }
   /** Takes and sends any number of messages. */
   | { readonly kind: "stream"; readonly open: (call: GrpcCall) => GrpcReceiver };
 
@@ -306,7 +312,9 @@ interface UnaryOptions {
 }
 
 /** A call with one message each way, which mostly comes in one piece. */
-class UnaryCall extends Call implements RequestReceiver {
+class UnaryCall extends Call implements RequestReceiver, UnaryGrpcCall {
+  private sender: SliceSender | null = null;
+  private isCancelled = false;
   /** Null while nothing has come, and where it came in one piece. */
   private reader: MessageReader | null = null;
   private hasStarted = false;
@@ -327,11 +335,26 @@ class UnaryCall extends Call implements RequestReceiver {
     else this.gather(bytes, isLast);
   }
 
+  respondFrom(source: MessageSource): void {
+    if (this.isCancelled) this.end();
+    if (this.isOver || source.bytes <= sliceBytes) {
+      this.respond((writer) => {
+        writer.reserve(source.bytes);
+        source.writeNext(writer, Infinity);
+      });
+      return source.close();
+    }
+    this.sender = new SliceSender(this.stream, source, () => this.end());
+    this.begin();
+    this.sender.resume();
+  }
+
   drained(): void {
-    // There is one answer, which is complete when it is sent.
+    this.sender?.resume();
   }
 
   closed(): void {
+    this.sender?.close();
     this.reader?.release();
     this.options.budget.bytesLeft += this.waitingBytes;
     this.waitingBytes = 0;
@@ -339,8 +362,9 @@ class UnaryCall extends Call implements RequestReceiver {
 
   /** A call that cannot be given up ends by itself. */
   cancelled(): boolean {
+    this.isCancelled = true;
     this.giveUp?.();
-    if (!this.hasStarted || this.giveUp !== undefined) this.abandon();
+    if (!this.hasStarted || this.sender !== null || this.giveUp !== undefined) this.abandon();
     return !this.isOver;
   }
 

@@ -13,7 +13,9 @@ export {
   GrpcHandler,
   type GrpcMethod,
   type GrpcReceiver,
+  type UnaryGrpcCall,
   type WriteMessage,
 } from "./grpc.ts";
 export { grpcCodes, type GrpcStatus } from "./status.ts";
 export { serveHttp2 } from "./server.ts";
+export type { MessageSource } from "./sliced_message.ts";

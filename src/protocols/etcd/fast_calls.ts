@@ -9,6 +9,7 @@ import { keyValueOf, noBytes } from "./key_values.ts";
 import { resolveLeaseIds } from "./lease_ids.ts";
 import { varintBytes, writeMessage, writeVarint } from "./proto/binary.ts";
 import { type KeyValue, RangeResponse } from "./proto/kv_messages.ts";
+import { writeItem, writeNumber } from "./proto/stored_key_value.ts";
 import { requestOverheadBytes, fitsQuota } from "./request_size.ts";
 import type { FastCall, Reply } from "./rpc.ts";
 
@@ -128,32 +129,17 @@ function fail(call: Reply, { user }: EtcdContext, error: unknown): void {
 /** The key as the only one of a range: fields `kvs` and `count`. */
 function writeOnly(writer: ByteWriter, key: Uint8Array, state: KeyState): void {
   const { createRevision, modRevision, version, lease, value } = state;
-  const numbers = [createRevision, modRevision, version, lease];
-  let length = 1 + varintBytes(key.length) + key.length;
-  for (const number of numbers) if (number > 0) length += 1 + varintBytes(number);
-  if (value.length > 0) length += 1 + varintBytes(value.length) + value.length;
-  writer.u8(0x12);
-  writeVarint(writer, length);
-  writer.u8(0x0a);
-  writeVarint(writer, key.length);
-  writer.bytes(key);
-  writeNumber(writer, 0x10, createRevision);
-  writeNumber(writer, 0x18, modRevision);
-  writeNumber(writer, 0x20, version);
-  if (value.length > 0) {
-    writer.u8(0x2a);
-    writeVarint(writer, value.length);
-    writer.bytes(value);
-  }
-  writeNumber(writer, 0x30, lease);
-  writer.u8(0x20);
-  writer.u8(1);
-}
-
-function writeNumber(writer: ByteWriter, tag: number, value: number): void {
-  if (value === 0) return;
-  writer.u8(tag);
-  writeVarint(writer, value);
+  const stored = {
+    createRevision,
+    modRevision,
+    version,
+    lease,
+    slab: { bytes: value },
+    offset: 0,
+    length: value.length,
+  };
+  writeItem(writer, { bytes: key, start: 0, end: key.length }, stored, lease, false);
+  writeNumber(writer, 0x20, 1);
 }
 
 /** Writes the header of an answer. What stands around its revision is the same in most. */

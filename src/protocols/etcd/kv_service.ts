@@ -32,6 +32,7 @@ import {
 import { RangeReader, readRange } from "./ranges.ts";
 import { type Rpc, unary } from "./rpc.ts";
 import type { StoreAccess } from "./store_access.ts";
+import { streamRange } from "./streamed_range.ts";
 import { runTxn } from "./txn.ts";
 import { keyValuesIn, resolveLeaseIds } from "./lease_ids.ts";
 import { checkRequestSize, checkQuota } from "./request_size.ts";
@@ -42,12 +43,15 @@ export function kvService(): readonly Rpc[] {
     ["/etcdserverpb.KV/Range", "/v3/kv/range"],
     RangeRequest,
     RangeResponse,
-    async (request, { context }) => {
-      // Outside of transactions a revision below 0 is no revision.
-      const { revision, ...found } = await readRange(context.store, {
-        ...request,
-        revision: Math.max(0, request.revision),
-      });
+    async (received, { context, respondFrom }) => {
+      // Outside of transactions, a negative revision means the current revision.
+      const request = { ...received, revision: Math.max(0, received.revision) };
+      const source = respondFrom === undefined ? null : await streamRange(context, request);
+      if (source !== null) {
+        respondFrom?.(source);
+        return {};
+      }
+      const { revision, ...found } = await readRange(context.store, request);
       await resolveLeaseIds(context, found.kvs);
       return { header: headerOf(context, revision), ...found };
     },

@@ -31,12 +31,11 @@ export async function readRange(store: StoreAccess, request: RangeRequest): Prom
   if (request.revision < 0) throw etcdError("compacted");
   const reader = new RangeReader(store, request.serializable ? "stale" : "linearizable", request.revision || null);
   const range = rangeOf(request.key, request.range_end);
-  const isPlain = isDefaultOrder(request) && !hasFilters(request);
   if (request.count_only) {
     const count = await reader.count(range);
     return { revision: reader.revision, kvs: [], more: false, count };
   }
-  if (isPlain) {
+  if (isPlain(request)) {
     const limit = request.limit > 0 ? request.limit : null;
     const { kvs, more } = await reader.items(range, { limit, keysOnly: request.keys_only });
     const last = kvs.at(-1);
@@ -75,6 +74,11 @@ export function choose(
 /** As etcd does it, where a request names what to sort by, and no order: of the first keys, and one more, those that are least by it. */
 function isCutFirst({ sort_order: order, sort_target: target, limit }: RangeRequest): boolean {
   return limit > 0 && sortOrders[order] === "NONE" && sortTargets[target] !== "KEY";
+}
+
+/** Whether the request wants keys in ascending order, unfiltered. */
+export function isPlain(request: RangeRequest): boolean {
+  return isDefaultOrder(request) && !hasFilters(request);
 }
 
 function isDefaultOrder({ sort_order: order, sort_target: target }: RangeRequest): boolean {
@@ -134,7 +138,7 @@ export class RangeReader {
         kvs.push(keyValueOf(key, state, { keysOnly }));
         bytes += key.length + state.value.length;
       }
-      if (bytes > answerBytesMax) throw tooMuch();
+      if (bytes > answerBytesMax) throw tooLarge(answerBytesMax);
       hasMore = more;
     }
     return { kvs, more: hasMore };
@@ -215,11 +219,11 @@ export class ResponseBudget {
 
   spend(kvs: readonly KeyValue[]): void {
     for (const { key, value } of kvs) this.bytes += keyOverheadBytes + key.length + value.length;
-    if (this.bytes > answerBytesMax) throw tooMuch();
+    if (this.bytes > answerBytesMax) throw tooLarge(answerBytesMax);
   }
 }
 
-function tooMuch(): EtcdError {
-  const reason = `the answer would have more than ${answerBytesMax / 1024 / 1024} MiB: ask for it in parts, with a limit`;
+export function tooLarge(bytesMax: number): EtcdError {
+  const reason = `the response would exceed ${Math.round(bytesMax / 1024 / 1024)} MiB: set a limit and read the range in pages`;
   return new EtcdError(grpcCodes.resourceExhausted, `etcdserver: ${reason}`);
 }

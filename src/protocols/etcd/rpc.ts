@@ -1,6 +1,14 @@
 /** One call of the API, described once, and how gRPC reaches it; the JSON gateway does the same for HTTP/1.1. */
 import { reportInternalError } from "../../net/http/failure_boundary.ts";
-import { type CallHead, type GrpcCall, grpcCodes, type GrpcMethod, type GrpcStatus } from "../../net/http2/mod.ts";
+import {
+  type CallHead,
+  type GrpcCall,
+  grpcCodes,
+  type GrpcMethod,
+  type GrpcStatus,
+  type MessageSource,
+  type UnaryGrpcCall,
+} from "../../net/http2/mod.ts";
 import type { EtcdContext } from "./context.ts";
 import { statusOfError } from "./errors.ts";
 import { decodeMessage, writeMessage } from "./proto/binary.ts";
@@ -15,6 +23,8 @@ export interface RpcCall {
   readonly metadata: (name: string) => string | null;
   /** Called at most once, when the client gives up or is gone before the call has ended. */
   readonly onGone: (listener: () => void) => void;
+  /** Responds with a message in protobuf form, in place of the handler's result. Only unary gRPC calls have this. */
+  readonly respondFrom?: (source: MessageSource) => void;
 }
 
 /** A call with one message each way. */
@@ -148,17 +158,27 @@ const ignore = (): void => undefined;
 /** Takes what still comes on a stream that was refused. */
 export const refusedStream = { message: ignore, ended: ignore, drained: ignore, cancelled: ignore };
 
-function runUnary(rpc: UnaryRpc, message: Uint8Array, call: GrpcCall, context: EtcdContext): (() => void) | undefined {
+function runUnary(
+  rpc: UnaryRpc,
+  message: Uint8Array,
+  call: UnaryGrpcCall,
+  context: EtcdContext,
+): (() => void) | undefined {
   if (rpc.fast?.(message, call, context) === true) return undefined;
   const gone: { listener?: () => void } = {};
   const metadata = (name: string): string | null => call.metadata(name);
-  const rpcCall: RpcCall = { context, metadata, onGone: (listener) => (gone.listener = listener) };
+  let hasResponded = false;
+  const respondFrom = (source: MessageSource): void => {
+    hasResponded = true;
+    call.respondFrom(source);
+  };
+  const rpcCall: RpcCall = { context, metadata, respondFrom, onGone: (listener) => (gone.listener = listener) };
   const fail = (error: unknown): void => endWith(call, context, error);
   try {
     rpc
       .handle(decodeMessage(rpc.request, message), rpcCall)
       .then((answer) => {
-        call.respond((writer) => writeMessage(writer, rpc.response, answer));
+        if (!hasResponded) call.respond((writer) => writeMessage(writer, rpc.response, answer));
       })
       .catch(fail);
   } catch (error) {

@@ -1,0 +1,80 @@
+/**
+ * Reads a range of any size at one revision without copying it. The first pass collects the versions, so that the
+ * caller can compute the length of its response. The second pass reads the same versions, even if they were compacted
+ * meanwhile. Entries may be applied between any two calls.
+ */
+import { successor } from "../lib/key_order.ts";
+import { aliasedIdMin, type KeyRange, type StoredState } from "../wire/mod.ts";
+import type { KeySpace } from "./key_space.ts";
+import { type KeyPlace, noRow } from "./memory/mod.ts";
+import type { PinnedRows } from "./views/mod.ts";
+
+export interface CursorRange extends KeyRange {
+  readonly revision: number;
+  /** At least 1. */
+  readonly limit: number;
+}
+
+/** `alias` is the 64-bit etcd ID of the key's lease, or 0. The other arguments are valid only during the call. */
+export type VisitVersion = (key: KeyPlace, state: StoredState, alias: bigint) => void;
+
+export class RangeCursor {
+  private readonly pinned: PinnedRows;
+  /** Compaction can drop an alias between the two passes. */
+  private readonly aliases = new Map<number, bigint>();
+  /** Where the first pass continues. */
+  private start: Uint8Array;
+
+  /** `onPage` is called whenever more keys remain to be read at the revision, to delay automatic compaction. */
+  constructor(
+    private readonly keys: KeySpace,
+    private readonly range: CursorRange,
+    private readonly onPage: (revision: number) => void,
+  ) {
+    this.pinned = keys.pinRows();
+    this.start = range.start;
+  }
+
+  /** Continues the first pass over at most `keysMax` keys. Call it again while it returns `partial`. */
+  collect(keysMax: number, visit: VisitVersion): "complete" | "partial" | "compacted" {
+    const { keys, pinned, start } = this;
+    const { revision, end, limit } = this.range;
+    if (revision < keys.history.compactedRevision) return "compacted";
+    const scan = { keysLeft: keysMax, hasMore: false };
+    keys.scanAt(revision, { start, end }, (key, row) => {
+      if (row !== noRow) {
+        scan.hasMore = pinned.length === limit;
+        if (scan.hasMore) return false;
+        pinned.push(row);
+        const state = keys.versions.show(row);
+        visit(keys.table.place(key), state, this.aliasOf(state.lease));
+      }
+      if (--scan.keysLeft === 0) this.start = successor(keys.table.bytes(key));
+      return scan.keysLeft > 0;
+    });
+    if (scan.hasMore || scan.keysLeft === 0) this.onPage(revision);
+    return scan.keysLeft === 0 ? "partial" : "complete";
+  }
+
+  /** Visits the next version of the second pass. Returns false at the end. */
+  next(visit: VisitVersion): boolean {
+    const { table, versions } = this.keys;
+    const row = this.pinned.take();
+    if (row === noRow) return false;
+    const state = versions.show(row);
+    visit(table.place(versions.rows.key(row)), state, this.aliasOf(state.lease));
+    return true;
+  }
+
+  /** Frees the versions that were compacted while the cursor was open. Idempotent. */
+  close(): void {
+    this.pinned.close();
+  }
+
+  private aliasOf(lease: number): bigint {
+    if (lease < aliasedIdMin) return 0n;
+    const alias = this.aliases.get(lease) ?? this.keys.aliasOf(lease);
+    this.aliases.set(lease, alias);
+    return alias;
+  }
+}

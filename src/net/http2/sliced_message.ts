@@ -1,0 +1,66 @@
+/** Sends a large gRPC message that is encoded on demand: one slice in each event-loop turn, as the client reads. */
+import { assert } from "../../lib/assert.ts";
+import { ByteWriter } from "../../lib/byte_writer.ts";
+import type { AnswerStream } from "./types.ts";
+
+export interface MessageSource {
+  /** The length of the whole message, which gRPC sends first. */
+  readonly bytes: number;
+  /** Appends the next part, until `writer` holds at least `bytesMin` bytes or the message is complete. */
+  writeNext(writer: ByteWriter, bytesMin: number): void;
+  /** Called when the call has ended for any reason. Must be idempotent. */
+  close(): void;
+}
+
+/** Encoding and sending this much takes less time than one commit. */
+export const sliceBytes = 256 * 1024;
+
+export class SliceSender {
+  /** Reused once the stream has sent the previous slice. */
+  private readonly slice = new ByteWriter(sliceBytes);
+  private bytesLeft: number;
+  private isScheduled = false;
+
+  /** `onSent` is called after the last slice was handed to the stream. */
+  constructor(
+    private readonly stream: AnswerStream,
+    private readonly source: MessageSource,
+    private readonly onSent: () => void,
+  ) {
+    this.bytesLeft = source.bytes;
+    this.slice.u8(0); // not compressed
+    this.slice.u32(source.bytes);
+  }
+
+  /** Schedules the next slice if the stream has room. */
+  resume(): void {
+    if (this.isScheduled || this.bytesLeft === 0 || this.stream.unreadBytes > 0) return;
+    this.isScheduled = true;
+    setImmediate(() => {
+      this.isScheduled = false;
+      try {
+        if (this.bytesLeft > 0) this.send();
+      } catch (error) {
+        this.stream.fail(error);
+      }
+    });
+  }
+
+  close(): void {
+    this.bytesLeft = 0;
+    this.source.close();
+  }
+
+  private send(): void {
+    const { slice } = this;
+    const start = slice.length;
+    this.source.writeNext(slice, sliceBytes - 16 * 1024); // the last item usually fits without growing the buffer
+    const bytes = slice.length - start;
+    assert(bytes > 0 && bytes <= this.bytesLeft, "a message does not have its declared length");
+    this.bytesLeft -= bytes;
+    this.stream.write(slice.peek());
+    slice.reset();
+    if (this.bytesLeft === 0) this.onSent();
+    else this.resume();
+  }
+}

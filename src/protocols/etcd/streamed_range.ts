@@ -1,0 +1,66 @@
+/** Responds to a gRPC range in key order from the local replica. The response is never in memory as a whole. */
+import type { MessageSource } from "../../net/http2/mod.ts";
+import type { RangeCursor } from "../../node/mod.ts";
+import { written } from "./commands.ts";
+import { type EtcdContext, headerOf } from "./context.ts";
+import { rangeOf } from "./key_values.ts";
+import { etcdLeaseId } from "./lease_ids.ts";
+import { writeMessage } from "./proto/binary.ts";
+import { type RangeRequest, RangeResponse } from "./proto/kv_messages.ts";
+import { itemBytes, writeItem } from "./proto/stored_key_value.ts";
+import { isPlain, readRange, tooLarge } from "./ranges.ts";
+
+/** The largest message that gRPC clients accept. */
+const messageBytesMax = 2 ** 31 - 1;
+/** How many keys are measured in one event-loop turn. */
+const turnKeysMax = 4096;
+
+/** Returns null if the request must take the general path, which also reports a revision that was just compacted. */
+export async function streamRange(context: EtcdContext, request: RangeRequest): Promise<MessageSource | null> {
+  const { node, group } = context.service;
+  if (request.count_only || !isPlain(request) || !node.hosts(group)) return null;
+  // The count passes the request pipeline, which authorizes and audits the range and waits for the read index.
+  const { revision, count } = await readRange(context.store, { ...request, count_only: true });
+  const limit = request.limit > 0 ? request.limit : Infinity;
+  const head = written((writer) => writeMessage(writer, RangeResponse, { header: headerOf(context, revision) }));
+  const tail = written((writer) => writeMessage(writer, RangeResponse, { more: count > limit, count }));
+  const range = { ...rangeOf(request.key, request.range_end), revision: request.revision || revision, limit };
+  const cursor = node.hosts(group) ? node.openRange(group, range) : null;
+  if (cursor === null) return null;
+  let source: MessageSource | null = null;
+  try {
+    source = await measured(cursor, { head, tail }, request.keys_only);
+    return source;
+  } finally {
+    if (source === null) cursor.close();
+  }
+}
+
+async function measured(
+  cursor: RangeCursor,
+  { head, tail }: { readonly head: Uint8Array; readonly tail: Uint8Array },
+  keysOnly: boolean,
+): Promise<MessageSource | null> {
+  let bytes = head.length + tail.length;
+  for (;;) {
+    const progress = cursor.collect(turnKeysMax, (key, state, alias) => {
+      bytes += itemBytes(key, state, etcdLeaseId(state.lease, alias), keysOnly);
+    });
+    if (bytes > messageBytesMax) throw tooLarge(messageBytesMax);
+    if (progress === "compacted") return null;
+    if (progress === "complete") break;
+    await new Promise((resolve) => setImmediate(resolve));
+  }
+  let hasStarted = false;
+  return {
+    bytes,
+    writeNext(writer, bytesMin) {
+      if (!hasStarted) writer.bytes(head);
+      hasStarted = true;
+      const write: Parameters<RangeCursor["next"]>[0] = (key, state, alias) =>
+        writeItem(writer, key, state, etcdLeaseId(state.lease, alias), keysOnly);
+      while (writer.length < bytesMin) if (!cursor.next(write)) return writer.bytes(tail);
+    },
+    close: () => cursor.close(),
+  };
+}
