@@ -11,7 +11,7 @@ import { RealCluster } from "../test/e2e/cluster.ts";
 import { until } from "../test/helpers/until.ts";
 import { residentBytes } from "../test/helpers/resident_memory.ts";
 import { median } from "./markdown.ts";
-import { processorMicros } from "./peers/processor_time.ts";
+import { processorMicros } from "./cpu_time.ts";
 
 const usualCounts: Readonly<Record<string, number>> = { idle: 1000, busy: 100, kill: 30 };
 /** How many requests are under way while spaces are made or tried. */

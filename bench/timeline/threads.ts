@@ -3,7 +3,7 @@ import { readdirSync } from "node:fs";
 import type { BenchJson } from "../../cli/commands/bench/report.ts";
 import { RealCluster } from "../../test/e2e/cluster.ts";
 import { proaBinary } from "../../test/helpers/binary.ts";
-import { processorTimeIn } from "../peers/processor_time.ts";
+import { processorTimeIn } from "../cpu_time.ts";
 
 /** What one kind of thread takes for a request. Microseconds. */
 export interface Share {

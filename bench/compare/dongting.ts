@@ -1,18 +1,19 @@
-/** Three nodes of Dongting, loaded by the benchmark that comes with it, which tells the mean of a request and not the median. */
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+/** Three nodes of Dongting under its own benchmark client, which reports the mean latency instead of the median. */
+import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { freePorts } from "../../test/helpers/free_port.ts";
 import { run } from "../../test/helpers/run.ts";
 import { until } from "../../test/helpers/until.ts";
-import { type Measured, type Peer, PeerNodes, type Work } from "./peer.ts";
+import type { Cluster } from "./cluster.ts";
+import { Processes } from "./processes.ts";
+import type { Result, Workload } from "./rows.ts";
 
 const inside = ["--add-exports", "java.base/jdk.internal.misc=ALL-UNNAMED"];
 
 /** `classes` is the directory with its compiled classes. */
-export async function startDongting(classes: string): Promise<Peer> {
-  const directory = mkdtempSync(join(tmpdir(), "proa-bench-dongting-"));
-  const nodes = new PeerNodes();
+export async function startDongting(classes: string): Promise<Pick<Cluster, "run" | "stop">> {
+  const nodes = new Processes();
+  const { directory, stop } = nodes;
   const ports = await freePorts(6);
   const ids = [1, 2, 3];
   const write = (name: string, lines: readonly string[]): string => {
@@ -29,33 +30,21 @@ export async function startDongting(classes: string): Promise<Peer> {
     const places = [`replicatePort = ${ports[id - 1]}`, `servicePort = ${ports[2 + id]}`, `dataDir = ${data}`];
     const config = write(`config${id}`, [`nodeId = ${id}`, ...places]);
     const servers = write(`servers${id}`, [`servers = ${listOf(0)}`, ...group]);
-    nodes.start("java", [...java("Bootstrap"), "-c", config, "-s", servers], directory);
+    nodes.start(["java", ...java("Bootstrap"), "-c", config, "-s", servers]);
   }
   const client = write("client", [`servers = ${listOf(3)}`]);
-  const load = async ({ op, callers, connections }: Work, seconds: number): Promise<Measured | null> => {
-    if (connections > 1) return null;
+  const load = async ([op, callers]: Workload, seconds: number): Promise<Result> => {
+    if (op !== "put" && op !== "get") return {};
     // Many callers would need as many threads; its benchmark keeps their requests in flight instead.
     const way = callers === 1 ? ["--sync", "--thread-count", "1"] : ["--async", "--max-pending", `${callers}`];
     const args = [...java("DtBenchmark"), "-s", client, "-g", "0", "--op", op, ...way, "--duration", `${seconds}`];
     const { stdout, stderr } = await run("java", [...args, "--use-nanos"]);
     const [, perSecond, micros] = /\[Final\] TPS: ([\d,]+),.* Avg: ([\d,]+) us/.exec(stdout) ?? [];
     if (perSecond === undefined || micros === undefined) throw new Error(`Dongting did not serve: ${stdout}${stderr}`);
-    return { perSecond: numberIn(perSecond), micros: numberIn(micros) };
+    return { perSecond: numberIn(perSecond), p50Ms: numberIn(micros) / 1000 };
   };
-  const stop = async (): Promise<void> => {
-    await nodes.stop();
-    rmSync(directory, { recursive: true, force: true });
-  };
-  const name = "Dongting";
-  await until("Dongting serves", () => load({ op: "put", callers: 1, connections: 1 }, 1).then(Boolean, () => false));
-  return {
-    name,
-    load,
-    get residentBytes() {
-      return nodes.residentBytes;
-    },
-    stop,
-  };
+  await until("Dongting serves", () => load(["put", 1], 1).then(Boolean, () => false));
+  return { run: load, stop };
 }
 
 function numberIn(text: string): number {

@@ -1,0 +1,225 @@
+/** The workloads of load.go, written with the public API of proa's client library. A failed call ends the run. */
+import { randomBytes, randomUUID } from "node:crypto";
+import { setTimeout as sleep } from "node:timers/promises";
+import { type Client, connect } from "../../src/connect.ts";
+import type { LoadOptions } from "./go_load.ts";
+import type { Result, Workload } from "./rows.ts";
+
+const objects = "/registry/pods/";
+const noise = new Uint8Array(randomBytes(4 << 20));
+/** A connection has a limited number of open watches. */
+const watchesPerClient = 250;
+
+/** Returns an empty result for a workload that the library has no call for. */
+export async function libraryLoad([name, ...numbers]: Workload, options: LoadOptions): Promise<Result> {
+  const workload = workloads[name];
+  if (workload === undefined) return {};
+  const run = new Run(options);
+  try {
+    await run.client.get("/connected");
+    await Promise.race([workload(run, ...numbers), run.failure.promise]);
+    return run.result();
+  } finally {
+    run.close();
+  }
+}
+
+const workloads: Readonly<Record<string, (run: Run, ...numbers: number[]) => Promise<void>>> = {
+  put: (run, callers) => run.closedLoop(callers, () => run.put(`/small/${below(10_000)}`)),
+  async get(run, callers) {
+    await each(1000, 64, (i) => run.put(`/small/${i}`));
+    await run.closedLoop(callers, () => run.client.get(`/small/${below(1000)}`));
+  },
+  update(run, bytes, callers) {
+    const prefix = `/registry/nodes/${randomUUID()}-`;
+    const revisions: number[] = [];
+    return run.closedLoop(callers, async (i) => {
+      const ifRevision = revisions[i];
+      const condition = ifRevision === undefined ? ({ ifAbsent: true } as const) : { ifRevision };
+      const { ok, revision } = await run.client.put(`${prefix}${i}`, value(bytes), condition);
+      if (!ok) throw new Error("An uncontended compare-and-swap failed");
+      revisions[i] = revision;
+    });
+  },
+  rate: (run, perSecond) => run.openLoop(perSecond, (i) => run.put(`/rate/${i % 1000}`)),
+  async watched(run, watchers) {
+    await run.watch(watchers, (i) => ({ key: `/one/${i}` }));
+    await run.closedLoop(32, () => run.put(`/one/${below(watchers)}`));
+    await run.awaitEvents(run.operations);
+  },
+  async fanout(run, watchers, puts) {
+    await run.watch(watchers, () => ({ prefix: "/fan/" }));
+    run.start();
+    await each(puts, 1, (i) => run.put(`/fan/${i}`));
+    await run.awaitEvents(watchers * puts);
+  },
+  leases: (run, callers) => run.closedLoop(callers, () => putLeased(run.client, `/leased/${randomUUID()}`, 3600)),
+  async expiry(run, leases, ttlSeconds) {
+    await run.watch(1, () => ({ prefix: "/expiring/" }));
+    await each(leases, 128, (i) => putLeased(run.client, `/expiring/${i}`, ttlSeconds));
+    await sleep(ttlSeconds * 1000);
+    run.start();
+    await run.awaitEvents(2 * leases);
+  },
+  async fill(run, count, bytes) {
+    run.start();
+    const keyOf = (i: number): string => `${objects}ns-${i % 500}/pod-${(Math.imul(i, 2654435761) >>> 0).toString(16)}`;
+    await each(count, 320, (i) => run.client.put(keyOf(i), value(bytes)));
+    run.operations = count;
+  },
+  async list(run, count, limit) {
+    const bystander = run.connect();
+    await bystander.get("/connected");
+    const puts: Promise<void>[] = [];
+    const put = async (sentAt = performance.now()): Promise<void> => {
+      await bystander.put("/bystander", value());
+      run.slowestPutMs = Math.max(run.slowestPutMs, performance.now() - sentAt);
+    };
+    const timer = setInterval(() => puts.push(put().catch(run.failure.reject)), 20);
+    run.start();
+    try {
+      const items = run.client.scan({ prefix: objects }, limit === 0 ? {} : { limit });
+      while ((await items.next()).done !== true) run.operations++;
+    } finally {
+      clearInterval(timer);
+    }
+    await Promise.all(puts);
+    if (run.operations !== count) throw new Error(`Found ${run.operations} of ${count} objects`);
+  },
+  async failover(run, _leader, pid) {
+    await run.put("/failover");
+    run.start();
+    process.kill(pid, "SIGKILL");
+    await run.put("/failover");
+  },
+  async mixed(run, perSecond) {
+    await run.watch(100, (i) => ({ key: `/mixed/${i}` }));
+    await run.openLoop(perSecond, async (i) => {
+      const key = `/mixed/${below(1000)}`;
+      if (i % 100 !== 0) return i % 2 === 0 ? run.client.get(key) : run.put(key);
+      // A client disconnects with an open watch and a live lease.
+      using visitor = connectTo(run.options);
+      const idle = visitor.watch({ key: "/idle" }).next();
+      idle.catch(() => undefined); // rejects when the client closes
+      await visitor.lease.keepAlive(await putLeased(visitor, `/guest/${i}`, 5));
+      return await sleep(1000);
+    });
+  },
+};
+
+class Run {
+  operations = 0;
+  slowestPutMs = 0;
+  readonly client: Client;
+  /** Rejects if a call in the background fails. */
+  readonly failure = Promise.withResolvers<never>();
+  private readonly clients: Client[] = [];
+  private readonly latencies: number[] = [];
+  private events = 0;
+  private startedAt = 0;
+  private isClosed = false;
+
+  constructor(readonly options: LoadOptions) {
+    this.client = this.connect();
+  }
+
+  connect(): Client {
+    const client = connectTo(this.options);
+    this.clients.push(client);
+    return client;
+  }
+
+  put(key: string): Promise<unknown> {
+    return this.client.put(key, value());
+  }
+
+  start(): void {
+    this.options.onStart?.();
+    this.startedAt = performance.now();
+  }
+
+  closedLoop(callers: number, call: (caller: number) => Promise<unknown>): Promise<void> {
+    this.start();
+    const end = this.startedAt + this.options.seconds * 1000;
+    return each(callers, callers, async (caller) => {
+      for (let now = performance.now(); now < end; now = this.record(now)) await call(caller);
+    });
+  }
+
+  async openLoop(perSecond: number, call: (i: number) => Promise<unknown>): Promise<void> {
+    this.start();
+    const count = Math.ceil(perSecond * this.options.seconds);
+    for (let i = 0, next = this.startedAt; i < count && !this.isClosed; i++) {
+      const due = (next -= (Math.log(1 - Math.random()) * 1000) / perSecond);
+      while (performance.now() < due) await sleep(due - performance.now());
+      call(i).then(() => this.record(due), this.failure.reject);
+    }
+    while (this.operations < count && !this.isClosed) await sleep(2);
+  }
+
+  /** Opens `count` watches and counts their events. */
+  async watch(count: number, selectionOf: (i: number) => Parameters<Client["watch"]>[0]): Promise<void> {
+    const clients = Array.from({ length: Math.ceil(count / watchesPerClient) }, () => this.connect());
+    await each(count, 2000, async (i) => {
+      const changes = (clients[i % clients.length] ?? this.client).watch(selectionOf(i));
+      const consume = async (): Promise<void> => {
+        for await (const { events } of changes) this.events += events.length;
+      };
+      consume().catch(this.failure.reject);
+      await sleep(100);
+    });
+    await Promise.all(clients.map((client) => client.revision())); // every watch now has its start revision
+    await sleep(200); // the first poll of a watch is short
+  }
+
+  async awaitEvents(count: number): Promise<void> {
+    while (this.events < count && !this.isClosed) await sleep(2);
+    this.operations = count;
+  }
+
+  result(): Result {
+    const ms = performance.now() - this.startedAt;
+    const sorted = Float64Array.from(this.latencies).sort();
+    const at = (share: number): number => sorted[Math.floor(sorted.length * share)] ?? NaN;
+    return { ms, operations: this.operations, slowestPutMs: this.slowestPutMs, p50Ms: at(0.5), p99Ms: at(0.99) };
+  }
+
+  close(): void {
+    this.isClosed = true;
+    for (const client of this.clients) client.close();
+  }
+
+  private record(since: number): number {
+    const now = performance.now();
+    this.latencies.push(now - since);
+    this.operations++;
+    return now;
+  }
+}
+
+function connectTo({ endpoints, ca }: LoadOptions): Client {
+  return connect({ endpoints, timeoutMs: 30_000, ...(ca !== null && { tls: { ca } }) });
+}
+
+async function putLeased(client: Client, key: string, ttlSeconds: number): Promise<number> {
+  const { id } = await client.lease.grant({ ttlMs: ttlSeconds * 1000 });
+  await client.put(key, "up", { lease: id });
+  return id;
+}
+
+async function each(count: number, callers: number, work: (i: number) => Promise<unknown>): Promise<void> {
+  let next = 0;
+  const caller = async (): Promise<void> => {
+    while (next < count) await work(next++);
+  };
+  await Promise.all(Array.from({ length: callers }, caller));
+}
+
+function value(bytes = 256): Uint8Array {
+  const start = below(noise.length - bytes);
+  return noise.subarray(start, start + bytes);
+}
+
+function below(limit: number): number {
+  return Math.floor(Math.random() * limit);
+}

@@ -1,0 +1,77 @@
+/** The workloads of the comparison, and the figures that each contributes to the table. */
+import { grouped } from "../markdown.ts";
+
+/** The name and the numbers of a workload in load.go and library_load.ts. */
+export type Workload = readonly [name: string, ...numbers: number[]];
+
+/** The result of one run. A workload reports only the fields that apply to it. */
+export type Result = Partial<Record<keyof typeof units | "operations" | "leader", number>>;
+
+export const units = {
+  perSecond: "/s",
+  ms: " ms",
+  p50Ms: " ms",
+  p99Ms: " ms",
+  slowestPutMs: " ms",
+  cpuMicros: " µs",
+  peakMb: " MB",
+  writtenMb: " MB",
+} as const;
+
+export interface Row {
+  /** The name for `--only`. */
+  readonly name: string;
+  readonly workload: Workload;
+  /** The title in the table of each reported field. */
+  readonly figures: Partial<Record<keyof typeof units, string>>;
+  /** `warm`: an unmeasured run precedes the rounds. `setup`: runs once, and the later rows of the suite depend on it. */
+  readonly mode?: "warm" | "setup";
+}
+
+/** The rows of a suite run in order on the same new clusters. `scale` multiplies objects, watchers and leases. */
+export function suites(scale: number): readonly (readonly Row[])[] {
+  const scaled = (count: number): number => Math.max(1, Math.round(count * scale));
+  const [objects, watchers, listeners, leases] = [scaled(50_000), scaled(10_000), scaled(1000), scaled(20_000)];
+  const throughput = (name: string, workload: Workload, title: string): Row => {
+    return { name, workload, figures: { perSecond: title }, mode: "warm" };
+  };
+  const latency = (title: string): Row["figures"] => ({ p50Ms: `${title}: p50`, p99Ms: `${title}: p99` });
+  return [
+    [{ name: "cold", workload: ["rate", 1000], figures: latency("1,000 puts/s on new nodes"), mode: "setup" }],
+    [
+      throughput("put", ["put", 128], "Puts, 128 callers"),
+      throughput("put-many", ["put", 2000], "Puts, 2,000 callers"),
+      { name: "put-one", workload: ["put", 1], figures: { p50Ms: "Puts, one caller: p50" }, mode: "warm" },
+      throughput("get", ["get", 128], "Gets, 128 callers"),
+      { name: "get-one", workload: ["get", 1], figures: { p50Ms: "Gets, one caller: p50" }, mode: "warm" },
+      throughput("update", ["update", 4096, 64], "Compare-and-swap of 4 KiB, 64 callers"),
+      throughput("update-large", ["update", 65_536, 16], "Compare-and-swap of 64 KiB, 16 callers"),
+      { name: "rate", workload: ["rate", 1000], figures: latency("1,000 puts/s"), mode: "warm" },
+      throughput("fanout", ["fanout", listeners, 300], `Events to ${grouped(listeners)} watchers of one prefix`),
+      throughput("watched", ["watched", watchers], `Puts to ${grouped(watchers)} keys with one watcher each`),
+      throughput("leases", ["leases", 128], "Lease grants with one key each, 128 callers"),
+    ],
+    [
+      {
+        name: "fill",
+        workload: ["fill", objects, 4096],
+        figures: { ms: `Store ${grouped(objects)} objects of 4 KiB`, writtenMb: "Disk writes per node to store them" },
+        mode: "setup",
+      },
+      { name: "pages", workload: ["list", objects, 500], figures: { ms: "List the objects in pages of 500" } },
+      {
+        name: "list",
+        workload: ["list", objects, 0],
+        figures: {
+          ms: "List the objects without a limit",
+          slowestPutMs: "Slowest put during that list",
+          peakMb: "Peak memory of a node after the lists",
+        },
+      },
+      { name: "count", workload: ["count", objects], figures: { p50Ms: "Count the objects" } },
+      { name: "restart", workload: ["restart"], figures: { ms: "Restart all nodes with the objects" } },
+    ],
+    [{ name: "expiry", workload: ["expiry", leases, 5], figures: { ms: `Expiry lag of ${grouped(leases)} leases` } }],
+    [{ name: "failover", workload: ["failover"], figures: { ms: "`kill -9` of the leader to the next put" } }],
+  ];
+}
