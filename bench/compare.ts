@@ -26,7 +26,9 @@ const options = new Command("bun bench/compare.ts")
   .option("--scale <factor>", "multiplies objects, watchers, leases and the rate of --soak", positive, 1)
   .option("--delay <ms>", "one-way delay between nodes", positive)
   .option("--tls", "use TLS for clients and between nodes")
-  .addOption(new Option("--soak <seconds>", "run a mixed load on proa instead").argParser(positive).conflicts(comparing))
+  .addOption(
+    new Option("--soak <seconds>", "run a mixed load on proa instead").argParser(positive).conflicts(comparing),
+  )
   .parse()
   .opts();
 

@@ -25,10 +25,12 @@ export class Processes {
     const { pid } = child;
     if (pid === undefined) throw new Error(`Cannot run ${program}`);
     this.children.set(pid, child);
-    child.on("exit", (_, signal) => {
+    child.on("exit", (code, signal) => {
       this.children.delete(pid);
       if (signal === "SIGKILL" || this.signal.aborted) return;
-      this.ended.abort(new Error(`${program} exited: ${readFileSync(path, "utf8").slice(-2000)}`));
+      this.ended.abort(
+        new Error(`${program} exited with ${code ?? signal}: ${readFileSync(path, "utf8").slice(-2000)}`),
+      );
     });
     return pid;
   }

@@ -17,7 +17,10 @@ export async function soak(cluster: Cluster, { seconds, scale }: { seconds: numb
   sample("before");
   const timer = setInterval(() => sample(), (seconds * 1000) / samples).unref();
   const workload = ["mixed", Math.ceil(500 * scale)] as const;
-  const results = await Promise.all([cluster.run(workload, seconds, "etcd"), cluster.run(workload, seconds, "library")]);
+  const results = await Promise.all([
+    cluster.run(workload, seconds, "etcd"),
+    cluster.run(workload, seconds, "library"),
+  ]);
   clearInterval(timer);
   await sleep(2000);
   sample("after");

@@ -23,7 +23,7 @@ function note(name: string, type: { readonly prototype: object }, method: string
   if (original === undefined) throw new Error(`${type.constructor.name} has no method ${method}`);
   prototype[method] = function (this: unknown, ...args: readonly unknown[]): unknown {
     const from = now();
-    const result = original.apply(this, args);
+    const result = original.call(this, ...args);
     stamps.push([name, from, now()]);
     return result;
   };

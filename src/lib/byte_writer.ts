@@ -3,10 +3,13 @@ import { assert } from "./assert.ts";
 import { ProaError } from "./errors.ts";
 
 const utf8 = new TextEncoder();
+const noBuffer = new Uint8Array(0);
 
 export class ByteWriter {
   private buffer: Uint8Array<ArrayBuffer>;
   private end = 0;
+  /** The size of the buffer that {@link take} gave away. The next write allocates it again; many writers have none. */
+  private takenCapacity = 0;
 
   constructor(capacityBytes = 256) {
     this.buffer = new Uint8Array(capacityBytes);
@@ -94,7 +97,10 @@ export class ByteWriter {
   take(): Uint8Array<ArrayBuffer> {
     const wasteful = this.end * 2 < this.buffer.length;
     const taken = wasteful ? this.buffer.slice(0, this.end) : this.buffer.subarray(0, this.end);
-    if (!wasteful) this.buffer = new Uint8Array(this.buffer.length);
+    if (!wasteful) {
+      this.takenCapacity = this.buffer.length;
+      this.buffer = noBuffer;
+    }
     this.end = 0;
     return taken;
   }
@@ -116,7 +122,7 @@ export class ByteWriter {
   }
 
   private grow(needed: number): void {
-    const grown = new Uint8Array(Math.max(needed, this.buffer.length * 2));
+    const grown = new Uint8Array(Math.max(needed, this.buffer.length * 2, this.takenCapacity));
     grown.set(this.buffer.subarray(0, this.end));
     this.buffer = grown;
   }

@@ -11,7 +11,7 @@
 import { ByteReader } from "../lib/byte_reader.ts";
 import { ByteWriter } from "../lib/byte_writer.ts";
 import { CorruptError } from "../lib/errors.ts";
-import { CommandCursor, writeBodyCommand } from "./command_codec.ts";
+import { beginBodyCommand, CommandCursor, endBodyCommand, writeBodyCommand } from "./command_codec.ts";
 import { type Refused, boundProblem, keyProblem, refuse, refused } from "./limits.ts";
 import { decodeQuery } from "./query_codec.ts";
 
@@ -75,13 +75,15 @@ export function writeTxn(
   countMax = txnOperationsMax,
 ): void {
   refuse(countProblem("comparisons", compare.length, countMax));
-  const body = new ByteWriter();
-  writeTxnCount(body, compare.length);
-  for (const comparison of compare) writeComparison(body, comparison);
-  body.u32(then.length);
-  body.bytes(then);
-  body.bytes(otherwise);
-  writeBodyCommand(writer, "txn", body.peek());
+  for (const comparison of compare) refuse(comparisonProblem(comparison)); // before anything is appended
+  const start = beginBodyCommand(writer, "txn");
+  writeTxnCount(writer, compare.length);
+  for (const comparison of compare) writeComparison(writer, comparison);
+  writer.u32(then.length);
+  writer.reserve(then.length + otherwise.length);
+  writer.bytes(then);
+  writer.bytes(otherwise);
+  endBodyCommand(writer, start);
 }
 
 /** Appends the number of comparisons or of results. */
@@ -102,7 +104,6 @@ export function writeTxnQuery(writer: ByteWriter, query: Uint8Array): void {
 
 function writeComparison(writer: ByteWriter, comparison: Comparison): void {
   const { key, end, relation, target, operand } = comparison;
-  refuse(comparisonProblem(comparison));
   writer.u8(compareTargets.indexOf(target) | (end === undefined ? 0 : flagRange));
   writer.u8(compareRelations.indexOf(relation));
   writer.u16(key.length);

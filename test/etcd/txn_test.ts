@@ -110,3 +110,40 @@ test("a transaction that writes a key twice, or too much, is refused", () =>
       }),
     ).toMatch(/^then(, put){128}$/);
   }));
+
+test("a compare-and-swap writes only at the expected revision, and otherwise returns the current key", () =>
+  onEtcd(async (client) => {
+    const swap = (mod_revision: number, value: string, { get = opGet("a"), lease = 0 } = {}): Promise<string> =>
+      txn(client, {
+        if: [{ ...is("a", 0), target: 2, mod_revision }],
+        then: [opPut("a", value, { lease })],
+        else: [get],
+      });
+    expect(await swap(1, "x")).toBe("else, []/0");
+    expect(await swap(0, "1")).toBe("then, put");
+    expect(await swap(0, "x")).toBe("else, [a=1]/1");
+    expect(await swap(-1, "x")).toBe("else, [a=1]/1");
+    expect(await swap(0, "x", { get: opGet("b") })).toBe("else, []/0");
+    expect(await swap(0, "x", { get: opGet("a", "", { count_only: true }) })).toBe("else, []/1");
+    expect(await swap(0, "x", { lease: 404 })).toBe("else, [a=1]/1");
+    expect(await txn(client, { if: [is("a", 0)], then: [opPut("a", "x")] })).toBe("else");
+    expect(await txn(client, { if: [is("a", 0)], then: [opPut("b", "x")] })).toBe("else");
+    expect(await txn(client, { if: [is("0", 0, "z")], then: [opPut("0", "x")] })).toBe("else");
+    const { revision } = await range(client, "a");
+    await expect(swap(revision, "x", { lease: 404 })).rejects.toThrow("requested lease not found");
+    const rivals = await Promise.all([swap(revision, "2"), swap(revision, "2"), swap(revision, "2")]);
+    expect(rivals.sort()).toEqual(["else, [a=2]/1", "else, [a=2]/1", "then, put"]);
+  }));
+
+test("a create that races with a delete never reports a conflict with a missing key", () =>
+  onEtcd(async (client) => {
+    for (let round = 0; round < 20; round++) {
+      await put(client, "a", "old");
+      const [created] = await Promise.all([
+        txn(client, { if: [is("a", 0)], then: [opPut("a", "new")], else: [opGet("a")] }),
+        txn(client, { then: [opDelete("a")] }),
+      ]);
+      const { found } = await range(client, "a");
+      expect(created).toBe(found === "a=new" ? "then, put" : "else, [a=old]/1");
+    }
+  }));

@@ -14,24 +14,29 @@ import {
   writeGetAt,
   txnOperationsMax,
 } from "../../wire/mod.ts";
-import { done, newestRevision, written } from "./commands.ts";
+import { done, newestRevision } from "./commands.ts";
+import { runSwap, swapOf, type TxnAnswer } from "./compare_and_swap.ts";
 import type { EtcdContext } from "./context.ts";
 import { etcdError } from "./errors.ts";
 import { keyValueOf, noBytes, rangeOf, textOf } from "./key_values.ts";
-import type { Compare, KeyValue, RequestOp, ResponseOp, TxnRequest, TxnResponse } from "./proto/kv_messages.ts";
+import type { Compare, KeyValue, RequestOp, ResponseOp, TxnRequest } from "./proto/kv_messages.ts";
 import { RangeReader, readRange, ResponseBudget } from "./ranges.ts";
-import type { StoreAccess } from "./store_access.ts";
+import type { Append, StoreAccess } from "./store_access.ts";
 import { checkTxn } from "./txn_checks.ts";
 import { comparisonOf, conditionFor, holds, type SeenKey, type SeenState } from "./txn_compare.ts";
 import { TxnPlan } from "./txn_plan.ts";
 import { checkRequestSize, checkQuota } from "./request_size.ts";
 
-export type TxnAnswer = Omit<TxnResponse, "header"> & { readonly revision: number };
-
 /** The service layer limits the queries of one request. */
 const getsPerRequest = 512;
 
 export async function runTxn(context: EtcdContext, request: TxnRequest): Promise<TxnAnswer> {
+  const swap = swapOf(request);
+  if (swap !== null) {
+    checkRequestSize(context.settings, request);
+    checkQuota(context, swap.put);
+    return runSwap(context.store, swap);
+  }
   checkTxn(request, context.settings.txnOperationsMax);
   if (!operationsOf(request).every(({ request_range: range }) => range !== null))
     checkRequestSize(context.settings, request);
@@ -48,12 +53,13 @@ export async function runTxn(context: EtcdContext, request: TxnRequest): Promise
 }
 
 async function write(context: EtcdContext, txn: Txn): Promise<CommandResult> {
-  const { store } = context;
-  const commands = written((writer) => writeTxn(writer, txn, commandCeilings.txnOperationsMax));
-  if (commands.length > commandCeilings.valueBytesMax) throw etcdError("requestTooLarge");
-
+  const append: Append = (writer) => {
+    const start = writer.length;
+    writeTxn(writer, txn, commandCeilings.txnOperationsMax);
+    if (writer.length - start > commandCeilings.valueBytesMax) throw etcdError("requestTooLarge");
+  };
   try {
-    return done(await store.run((writer) => writer.bytes(commands)));
+    return done(await context.store.run(append));
   } catch (error) {
     // One inner transaction puts what a later one deletes: only what is carried out shows that.
     if (error instanceof ProaError && error.message.includes("puts a key")) throw etcdError("duplicateKey");
