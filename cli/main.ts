@@ -109,9 +109,13 @@ async function runInvocation(invocation: Invocation, around: Surroundings): Prom
 }
 
 function aboutNoSpace(path: readonly string[]): ProaError {
-  return new ProaError("USAGE", `Cannot run proa ${path.join(" ")} with --space: it is not about one space`, {
-    hint: `leave --space out; see ${helpCommand(path)}`,
-  });
+  return new ProaError(
+    "USAGE",
+    `Cannot run proa ${path.join(" ")} with --space: the command does not apply to a single space`,
+    {
+      hint: `omit --space; see ${helpCommand(path)}`,
+    },
+  );
 }
 
 async function knownPage(path: readonly string[], env: Environment): Promise<string> {
@@ -119,7 +123,7 @@ async function knownPage(path: readonly string[], env: Environment): Promise<str
   const page = helpPage(fullPath(path), commands, terminalColumns(env));
   if (page !== null) return page;
   parseCommandLine(path, commands); // says which word is unknown, and what is like it
-  throw new ProaError("USAGE", `Cannot explain proa ${path.join(" ")}: there is no such command`, {
+  throw new ProaError("USAGE", `Cannot show help for proa ${path.join(" ")}: there is no such command`, {
     hint: "see proa help",
   });
 }

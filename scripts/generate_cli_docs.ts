@@ -30,7 +30,7 @@ function globals(): string {
   });
   return `## Global options
 
-They stand before or after the command.
+Global options can appear before or after the command.
 
 ${optionTable(globalRows())}
 

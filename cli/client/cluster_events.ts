@@ -42,7 +42,7 @@ export class ClusterEvents {
         this.timeline.add(event);
       },
       missed: () => {
-        this.note(`${node} no longer keeps all events that came before the next one`);
+        this.note(`${node} has already discarded some events before the next one`);
       },
       lost: (end) => {
         if (end.kind === "noSpace") this.problem = end.error;
@@ -99,10 +99,10 @@ function troubleOf(end: EventsEnd): string {
     case "ended":
       return "has stopped";
     case "untold":
-      return "runs an older proa, which tells no events";
+      return "runs an older version of proa that does not report events";
     case "noSpace":
-      return "does not have the space";
+      return "does not host the space";
     case "failed":
-      return `does not answer: ${end.reason}`;
+      return `does not respond: ${end.reason}`;
   }
 }

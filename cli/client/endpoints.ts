@@ -33,7 +33,8 @@ export function withVariableNamed(error: unknown, env: Environment, context?: st
     hint:
       typed === ""
         ? `the context ${context ?? ""} sets these endpoints; to see the others: proa context ls`
-        : `PROA_ENDPOINTS=${quoteLine([typed])} names them: start these nodes, or run: unset PROA_ENDPOINTS`,
+        : `the endpoints come from PROA_ENDPOINTS=${quoteLine([typed])}: start these nodes, or run: unset ` +
+          "PROA_ENDPOINTS",
     tried,
     applied,
     ...(requestId !== undefined && { requestId }),

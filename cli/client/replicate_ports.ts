@@ -23,12 +23,12 @@ export async function explainedByPorts(error: unknown): Promise<unknown> {
   const [first] = found;
   if (first === undefined) return error;
   const { message, tried, applied, requestId } = error;
-  const reason = `${first.replicate} is the replicate port of node ${String(first.id)}, on which only nodes talk`;
+  const reason = `${first.replicate} is the replicate port of node ${String(first.id)}, which is for peer traffic only`;
   return new ProaError(
     error.code,
-    `${message.replace(/: (?:no endpoint answers|no node answers|the time (?:for it )?is over)$/, "")}: ${reason}`,
+    `${message.replace(/: (?:no endpoint responds|no node responds|timed out)$/, "")}: ${reason}`,
     {
-      hint: `name the service port: --endpoints ${found.map(({ service }) => service).join(",")}`,
+      hint: `use the service port: --endpoints ${found.map(({ service }) => service).join(",")}`,
       tried,
       applied,
       ...(requestId !== undefined && { requestId }),

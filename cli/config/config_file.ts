@@ -57,7 +57,7 @@ function loadConfig(path: string): ConfigFile {
   const reading = readConfig(path);
   if (reading.ok) return reading.file;
   throw new ProaError("USAGE", `Cannot use ${path}: ${reading.mistakes.map(mistakeText).join("; ")}`, {
-    hint: "proa config example prints a whole file, proa config check looks at one",
+    hint: "proa config example prints a template, and proa config check validates a file",
   });
 }
 
@@ -81,7 +81,7 @@ function contentOf(path: string): string {
   } catch (error) {
     if (!(error instanceof ProaError)) throw error;
     throw new ProaError("USAGE", error.message, {
-      hint: "name a file, such as one made with: proa config example > node.toml",
+      hint: "specify a file, such as one made with: proa config example > node.toml",
       cause: error,
     });
   }

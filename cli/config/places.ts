@@ -12,7 +12,7 @@ export function placesOf({ servers = [], members, observers = [] }: NodeValues):
   const voters = members ?? ids.filter((id) => !observers.includes(id));
   const refuse = (reason: string): ProaError =>
     new ProaError("USAGE", `Cannot use these --members and --observers: ${reason}`, {
-      hint: "each node of --servers is one or the other: --members 1,2,3 --observers 4",
+      hint: "each node of --servers must be in exactly one list: --members 1,2,3 --observers 4",
     });
   const unknown = [...voters, ...observers].find((id) => !ids.includes(id));
   if (unknown !== undefined) throw refuse(`the server list does not name ${String(unknown)}`);

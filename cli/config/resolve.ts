@@ -80,25 +80,25 @@ export function resolveNode(sources: Sources): NodeValues {
 export function misfitOf(values: Partial<NodeSettingValues>): Misfit | null {
   const { electionTimeout, heartbeat, transport, mtu, listen, listenService } = values;
   if (electionTimeout !== undefined && heartbeat !== undefined && electionTimeout < 3 * heartbeat) {
-    const reason = `${String(electionTimeout)} ms are less than three heartbeats of ${String(heartbeat)} ms`;
+    const reason = `${String(electionTimeout)} ms is less than three heartbeats of ${String(heartbeat)} ms`;
     return {
       name: "electionTimeout",
       message: `Cannot use this election timeout: ${reason}`,
-      hint: "ten heartbeats are usual",
+      hint: "a typical value is ten heartbeat intervals",
     };
   }
   if (mtu !== undefined && transport === "tcp") {
     return {
       name: "mtu",
-      message: "Cannot use an mtu with the transport tcp: only datagrams have one",
-      hint: "leave it out, or choose --transport udp",
+      message: "Cannot use an mtu with the transport tcp: it applies only to udp",
+      hint: "omit it, or choose --transport udp",
     };
   }
   if (typeof listen?.port === "number" && listen.port === listenService?.port && listen.host === listenService.host) {
     return {
       name: "listenService",
       message: `Cannot listen on port ${String(listen.port)} for nodes and for clients: each needs a port of its own`,
-      hint: "leave the ports out to take those of the server list: --listen 0.0.0.0 --listen-service 0.0.0.0",
+      hint: "omit the ports to use those of the server list: --listen 0.0.0.0 --listen-service 0.0.0.0",
     };
   }
   return null;
@@ -136,6 +136,6 @@ function missing(name: NodeSettingName): ProaError {
   const { key, option } = settingOf(name);
   const flag = `--${kebabCase(name)}`;
   return new ProaError("USAGE", `Cannot start a node without ${flag}`, {
-    hint: `add ${flag} <${option.placeholder ?? ""}>: ${option.description}; or name a file that has ${key} by --config`,
+    hint: `add ${flag} <${option.placeholder ?? ""}>: ${option.description}; or set ${key} in the --config file`,
   });
 }

@@ -51,7 +51,7 @@ export function exportDirectory(items: readonly Exported[], directory: string): 
   });
   if (existsSync(directory) && !readdirSync(directory).every(isSkippedName))
     throw new ProaError("USAGE", `Cannot export to ${directory}: the directory is not empty`, {
-      hint: "name a new directory",
+      hint: "specify a new directory",
     });
   mkdirSync(directory, { recursive: true, mode: 0o700 });
   for (const item of items) {

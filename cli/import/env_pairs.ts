@@ -51,12 +51,12 @@ export class EnvReader {
     if (name === undefined) throw badLine(number, "it is not NAME=VALUE", "a comment begins with #");
     const quote = /^["'`]/.exec(value)?.[0] ?? "";
     if (quote === "" && /;\s*export\s+\w+=/.test(value))
-      throw badLine(number, "it sets several variables", "make a line of each");
+      throw badLine(number, "it sets several variables", "put each variable on its own line");
     if (this.isGuess && isAmbiguous(name, value))
       throw badLine(
         number,
         "its value depends on the format",
-        "name the format: --from env, --from properties or --from toml",
+        "specify the format: --from env, --from properties or --from toml",
       );
     const problem = value.startsWith("$'") ? "proa does not read the quotes $'…' of bash" : curlyQuoteProblem(value);
     if (problem !== null) throw badLine(number, problem, "JSON holds every value: direnv export json, or jq -n env");

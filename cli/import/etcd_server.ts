@@ -180,8 +180,8 @@ function placeOf(address: string): Place {
     /^(?:(https?):\/\/)?(\[[0-9a-f:.]+\]|[^:/\s,]+)(?::(\d{1,5}))?\/?$/i.exec(address.trim()) ?? [];
   if (host !== "")
     return { host: host.replace(/^\[|\]$/g, ""), port: Number(port), isSecure: scheme.toLowerCase() === "https" };
-  throw new ProaError("USAGE", `Cannot import from ${JSON.stringify(address)}: it is no address of an etcd`, {
-    hint: "name one of its client URLs, such as http://10.0.0.1:2379",
+  throw new ProaError("USAGE", `Cannot import from ${JSON.stringify(address)}: it is not an etcd URL`, {
+    hint: "specify one of its client URLs, such as http://10.0.0.1:2379",
   });
 }
 
@@ -230,8 +230,8 @@ function explained(error: unknown, address: string): unknown {
   const isSilent = error.code === grpcCodes.unavailable;
   return new ProaError(isSilent ? "UNREACHABLE" : "INVALID_REQUEST", `Cannot read from ${address}: ${error.message}`, {
     hint: isSilent
-      ? "name a client URL of an etcd that runs"
-      : "etcdctl get shows whether it can be read; ETCDCTL_USER names a user",
+      ? "specify a client URL of a running etcd"
+      : "check access with etcdctl get; set ETCDCTL_USER if etcd requires a user",
     cause: error,
   });
 }
@@ -240,6 +240,6 @@ function brokenOff(address: string, compacted: number): ProaError {
   const why =
     compacted === 0 ? "it ended the watch" : `it has compacted the changes up to revision ${String(compacted)}`;
   return new ProaError("COMPACTED", `Cannot follow ${address}: ${why}`, {
-    hint: "begin again with --delete, so that keys go that were deleted meanwhile",
+    hint: "repeat the import with --delete to remove keys that were deleted in the meantime",
   });
 }

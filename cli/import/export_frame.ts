@@ -27,7 +27,7 @@ export class ExportFrame {
       return true;
     }
     if (!this.isExport || value["end"] !== true) return false;
-    if (typeof value["keys"] !== "number") throw badLine(line, "it does not say how many keys there are");
+    if (typeof value["keys"] !== "number") throw badLine(line, "it has no key count");
     this.announced = value["keys"];
     return true;
   }
@@ -37,8 +37,8 @@ export class ExportFrame {
     if (!this.isExport || this.announced === keys) return;
     const reason =
       this.announced === null
-        ? "the export is cut off, its last line is missing"
-        : `the export announces ${String(this.announced)} keys and holds others`;
-    throw new ProaError("USAGE", `Cannot import all: ${reason}`);
+        ? "the export is truncated: its last line is missing"
+        : `the export declares ${String(this.announced)} keys but holds a different number`;
+    throw new ProaError("USAGE", `Cannot finish the import: ${reason}`);
   }
 }

@@ -57,7 +57,7 @@ export class JsonReader {
     const reading = readJson(bytes);
     if (!reading.ok) throw badLine(line, reasonOf(reading, bytes));
     const { value } = reading;
-    if (!isRecord(value)) throw badLine(line, "it is no JSON object");
+    if (!isRecord(value)) throw badLine(line, "it is not a JSON object");
     refuseRepeats(bytes, line);
     if (this.from !== "json") {
       if (place === "alone" && (this.frame.takes(value, line) || isAnswer(value))) return [];
@@ -93,7 +93,9 @@ export class JsonReader {
       isKeyed ||
       (names.length > 0 && names.length === latest.names.length && names.every((name) => latest.names.includes(name)))
     ) {
-      const reason = isKeyed ? "key and value need small letters" : "it has the same names as the object before it";
+      const reason = isKeyed
+        ? "the fields key and value must be lowercase"
+        : "it has the same names as the object before it";
       throw badLine(
         line,
         reason,
@@ -118,7 +120,7 @@ export class JsonReader {
     const [first] = this.withoutValue ?? [];
     if (first !== undefined) {
       const reason = "no key has a value, as after etcdctl get --keys-only";
-      throw badLine(first.line, reason, "leave --keys-only out; --from etcd imports empty values");
+      throw badLine(first.line, reason, "omit --keys-only; --from etcd imports empty values");
     }
     this.frame.check(keys);
     return [...this.latest.pairs, ...this.guard.finish()];
@@ -129,11 +131,11 @@ export class JsonReader {
 function refuseRepeats(bytes: Uint8Array, line: number): void {
   const decoded = decodeText(bytes);
   const name = decoded.ok ? repeatedName(decoded.text) : null;
-  if (name !== null) throw badLine(line, `it has the name ${name} twice in one object`, "take out the wrong one");
+  if (name !== null) throw badLine(line, `it has the name ${name} twice in one object`, "remove one of them");
 }
 
 function reasonOf({ cause, reason }: Extract<JsonReading, { readonly ok: false }>, bytes: Uint8Array): string {
-  if (cause === "syntax" && bytes[0] !== 0x7b) return "it is no JSON object";
+  if (cause === "syntax" && bytes[0] !== 0x7b) return "it is not a JSON object";
   return cause === "encoding" ? `it ${notUtf8}` : reason;
 }
 
@@ -164,7 +166,11 @@ function stampedForm(value: Fields, line: number): JsonForm {
   if ("key_b64" in value || "value_b64" in value || lease === 0) return "proa";
   if (text !== undefined && names.indexOf("value") < names.indexOf("create_revision")) return "proa";
   if (lease === undefined || !Number.isSafeInteger(lease)) return "etcd";
-  throw badLine(line, "it may be of proa kv export or of etcdctl", "say which with --from proa or --from etcd");
+  throw badLine(
+    line,
+    "it could be the output of either proa kv export or etcdctl",
+    "select the format with --from proa or --from etcd",
+  );
 }
 
 /** Consul and etcd have bytes in base64, and nothing at all for an empty value. */

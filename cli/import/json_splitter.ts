@@ -55,7 +55,7 @@ export class JsonSplitter {
     if (this.begunBytes <= valueBytesMax) return pieces;
     const reason = `the value that begins there has more than ${String(valueBytesMax)} bytes`;
     throw new ProaError("TOO_LARGE", `Cannot import line ${String(this.begunLine)}: ${reason}`, {
-      hint: "make a line of each key: jq -c 'to_entries[]' FILE | proa kv import",
+      hint: "put each key on its own line: jq -c 'to_entries[]' FILE | proa kv import",
     });
   }
 
@@ -65,13 +65,9 @@ export class JsonSplitter {
     if (this.inside === "word") this.end(new Uint8Array(), 0, pieces);
     if (this.start === null && this.level === 0) return pieces;
     const line = this.start === null ? this.line : this.begunLine;
-    throw new ProaError(
-      "USAGE",
-      `Cannot import line ${String(line)}: the file ends before the JSON that begins there`,
-      {
-        hint: "it is cut off, or a bracket or quote is missing",
-      },
-    );
+    throw new ProaError("USAGE", `Cannot import line ${String(line)}: the file ends in the middle of a JSON value`, {
+      hint: "the file is truncated, or a bracket or quote is missing",
+    });
   }
 
   private step(chunk: Uint8Array, at: number, pieces: JsonPiece[]): void {
@@ -127,7 +123,7 @@ export class JsonSplitter {
 
   private close(chunk: Uint8Array, at: number, pieces: JsonPiece[]): void {
     if (this.depth === 0) {
-      throw new ProaError("USAGE", `Cannot import line ${String(this.line)}: a bracket closes nothing`);
+      throw new ProaError("USAGE", `Cannot import line ${String(this.line)}: unmatched closing bracket`);
     }
     const closesList = this.depth === this.level;
     this.depth--;

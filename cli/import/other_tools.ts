@@ -11,9 +11,9 @@ export function wrappedRecords(value: Fields, line: number): readonly Fields[] |
   if (typeof action === "string" && isRecord(node) && typeof node["key"] === "string") return leavesOf(node);
   const { header } = value;
   if (isRecord(header) && "revision" in header && "cluster_id" in header)
-    throw badLine(line, "it is an answer of etcdctl to something else than get", asNames);
+    throw badLine(line, "it is the output of an etcdctl command other than get", asNames);
   if (isRecord(value["Header"]) && Array.isArray(value["Events"]))
-    throw badLine(line, "it is what etcdctl watch writes", 'import what etcdctl get --prefix "" -w json writes');
+    throw badLine(line, "it is the output of etcdctl watch", 'import the output of etcdctl get --prefix "" -w json');
   return null;
 }
 
@@ -26,7 +26,7 @@ function ofKubernetes(value: Fields, line: number): readonly Fields[] {
     if (only === undefined) return [];
     if (others.length === 0) return ofKubernetes({ kind: String(kind).replace(/List$/, ""), ...only }, line);
     const hint = "import one after another: kubectl get configmap NAME -o json | proa kv import";
-    throw badLine(line, `it is a list of ${String(items.length)} objects, whose keys may be the same`, hint);
+    throw badLine(line, `it is a list of ${String(items.length)} objects, whose keys may collide`, hint);
   }
   if (kind !== "ConfigMap" && kind !== "Secret")
     throw badLine(

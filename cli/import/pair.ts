@@ -34,7 +34,7 @@ export function pairOf(fields: Fields, line: number): Pair {
     throw badLine(
       line,
       `there is no field ${JSON.stringify(unknown)}`,
-      `it may have ${knownFields}; see proa help kv import`,
+      `the allowed fields are ${knownFields}; see proa help kv import`,
     );
   }
   for (const name of ["key", "value"]) {

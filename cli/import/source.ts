@@ -174,10 +174,10 @@ function isJsonForm(form: Form): form is JsonForm {
 /** What to do instead about texts that are known by their first line. */
 const remedies: readonly (readonly [RegExp, string])[] = [
   [/^(?:put|get|del)[ \t]/, "proa kv batch runs such lines"],
-  [/^"ClusterID" *:/, 'etcdctl get --prefix "" -w json writes what can be imported'],
-  [/^\d+\) |^\*\d+$|^SET /, "redis-cli --json writes what can be imported; see docs/guides/importing.md"],
+  [/^"ClusterID" *:/, 'import the output of etcdctl get --prefix "" -w json'],
+  [/^\d+\) |^\*\d+$|^SET /, "import the output of redis-cli --json; see docs/guides/importing.md"],
   [/^\s*\/[/*]/, "JSON cannot have comments: remove them"],
-  [/^</, "it is a page of a web server, perhaps with an error"],
+  [/^</, "it is an HTML page, possibly an error page"],
 ];
 
 function unknownForm(first: string, from: Form | null): ProaError {
@@ -189,11 +189,11 @@ function unknownForm(first: string, from: Form | null): ProaError {
   }
   const hint =
     remedies.find(([form]) => form.test(first))?.[1] ??
-    "name the format with --from, or the columns of a table with --key-column and --value-column; " +
-      "for a table without a header: (echo key,value; cat FILE) | proa kv import";
+    "specify the format with --from, or the columns of a table with --key-column and --value-column; for a table " +
+      "without a header: (echo key,value; cat FILE) | proa kv import";
   return new ProaError(
     "USAGE",
-    `Cannot import line 1: it is no JSON object, no header of a table and no NAME=VALUE: ${shown}`,
+    `Cannot import line 1: it is not a JSON object, a table header or NAME=VALUE: ${shown}`,
     { hint },
   );
 }

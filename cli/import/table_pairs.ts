@@ -45,7 +45,7 @@ export async function* pairsOfTable(
       const names = (header ??= record.map(nameOf));
       if (line === headerLine || record.every((cell) => cell === "") || (separator === "|" && isRule(record))) continue;
       if (record.every((cell, at) => nameOf(cell) === names[at]))
-        throw badLine(line, "it repeats the header, as tables do that were joined", "take it out");
+        throw badLine(line, "it repeats the header, as in concatenated tables", "remove the line");
       const key = record[columns.indexOf("key")] ?? "";
       if (!isNamed && total.test(key))
         throw badLine(line, `${JSON.stringify(key)} may be the sum of a column`, totalHint);
@@ -63,7 +63,7 @@ export async function* pairsOfTable(
 
 /** What stands in front of a sum below a table. Keys of programs are seldom in capitals. */
 const total = /^(?:(?:Grand |Sub-?)?[Tt]otals?|TOTAL|Sum|Summe|Gesamt(?:summe)?|Somme|Suma|Totale|Totaal)\s*:?$/;
-const totalHint = "take the row out, or say that it is a key: --from csv, or tsv for tabs";
+const totalHint = "remove the row, or import it as a key with --from csv or --from tsv";
 
 /** Whether a row is the line under the header that psql, mysql and Markdown draw, or what psql counts at the end. */
 function isRule(record: readonly string[]): boolean {
@@ -82,15 +82,15 @@ function checkColumns(columns: readonly string[], line: number): void {
   const unknown = ignoredColumns(columns).find((name) => /^(?:if_|ifabs|ifrev|ttl|op$)/.test(name));
   if (unknown !== undefined) throw badLine(line, `there is no column ${JSON.stringify(unknown)}`, hint);
   const repeated = columns.find((name, at) => isKnownField(name) && columns.indexOf(name) !== at);
-  if (repeated !== undefined) throw badLine(line, `the column ${repeated} is there twice`, hint);
+  if (repeated !== undefined) throw badLine(line, `the column ${repeated} appears twice`, hint);
   if (!columns.some((name) => name === "value" || name === "value_b64"))
     throw badLine(line, "no column is called value", hint);
 }
 
-const quotesHint = "a field in quotes ends with them, and quotes inside of it are doubled";
+const quotesHint = "end a quoted field with a quote, and double any quotes inside it";
 
 function reasonOf({ code, message }: CsvError): string {
-  if (code === "CSV_QUOTE_NOT_CLOSED") return "the file ends, and a quote before it is not closed";
+  if (code === "CSV_QUOTE_NOT_CLOSED") return "a quote is not closed at the end of the file";
   if (code === "CSV_MAX_RECORD_SIZE")
     return `the row has more than ${String(rowBytesMax)} bytes, or a quote is not closed`;
   return code.includes("QUOTE") ? "text follows the quote that closes a field" : message;
@@ -103,7 +103,7 @@ function pairOfRow(record: readonly string[], columns: readonly string[], line: 
     if (column === "" && cell !== "") {
       throw badLine(
         line,
-        `${JSON.stringify(cell)} stands in no column of the header`,
+        `${JSON.stringify(cell)} has no column in the header`,
         "put quotes around a field with separators in it",
       );
     }

@@ -4,5 +4,5 @@
 export function curlyQuoteProblem(text: string): string | null {
   const [quote] = /^[“”„‘’]/.exec(text) ?? [];
   if (quote === undefined) return null;
-  return `${quote} is no plain quote: type " instead of it, or put plain quotes around it where it belongs to the text`;
+  return `${quote} is a typographic quote: type " instead, or put plain quotes around it if it is part of the text`;
 }

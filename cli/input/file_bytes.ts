@@ -34,7 +34,7 @@ export function unreadable(code: string): string {
   const reasons: Readonly<Record<string, string>> = {
     ENOENT: "there is no such file",
     EISDIR: "it is a directory",
-    EACCES: "it may not be read by this user",
+    EACCES: "permission denied",
   };
   return reasons[code] ?? code;
 }

@@ -39,8 +39,8 @@ export function typedBound(typed: {
 }
 
 const notText = {
-  cannot: "take the key as it is typed",
-  hint: "name its bytes: --key-encoding percent takes %FF for a byte, hex and base64 take all of them encoded",
+  cannot: "read the key argument",
+  hint: "encode the key with --key-encoding percent (%FF for a byte), hex or base64",
 };
 
 const decoders: Readonly<Record<KeyEncoding, (text: string) => Uint8Array | null>> = {

@@ -76,9 +76,9 @@ class LineCutter {
     if (this.lineEnd === carriageReturn && bytes.includes(lineFeed)) {
       throw new ProaError(
         "USAGE",
-        `Cannot read line ${String(this.number + 1)}: lines before it end with CR, and it with LF`,
+        `Cannot read line ${String(this.number + 1)}: it ends with LF, but earlier lines end with CR`,
         {
-          hint: "save the file with one kind of line ends",
+          hint: "save the file with consistent line endings",
         },
       );
     }

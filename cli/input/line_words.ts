@@ -55,7 +55,7 @@ class BlankedWords implements LineWords {
     this.refuseCurlyQuote();
     const word = this.take(/^([^ \t]*)[ \t]*/);
     if (!/\s/.test(word)) return word;
-    throw new FieldError(`${JSON.stringify(word)} has a blank in it that is no plain one: type it again`);
+    throw new FieldError(`${JSON.stringify(word)} contains a non-ASCII space: type it again`);
   }
 
   last(): string {

@@ -14,8 +14,8 @@ const [interrupt, endOfInput, erase, eraseOther, eraseLine] = ["\u0003", "\u0004
 /** Asks on the terminal. Without one throws USAGE, which names the variable that holds the password instead. */
 export async function askPassword(question: string, variable: string): Promise<string> {
   if (process.stdin.isTTY) return typed(question);
-  throw new ProaError("USAGE", "Cannot ask for the password: stdin is no terminal", {
-    hint: `put it into ${variable}`,
+  throw new ProaError("USAGE", "Cannot ask for the password: stdin is not a terminal", {
+    hint: `set it in ${variable}`,
   });
 }
 
@@ -24,17 +24,17 @@ export async function newPassword(name: string): Promise<string> {
   if (!process.stdin.isTTY) return lineOfStdin();
   const password = await typed(`new password of ${name}: `);
   if (password === (await typed("once more: "))) return password;
-  throw new ProaError("USAGE", "Cannot take the password: it was typed in two ways", { hint: "nothing was changed" });
+  throw new ProaError("USAGE", "The passwords do not match", { hint: "nothing was changed" });
 }
 
 function lineOfStdin(): string {
   const bytes = readFully(stdin, lineBytesMax);
   const decoded = bytes === null ? null : decodeText(bytes);
-  if (decoded?.ok !== true) throw new ProaError("USAGE", "Cannot read the password: stdin is no text, or too long");
+  if (decoded?.ok !== true) throw new ProaError("USAGE", "Cannot read the password: stdin is not text, or too long");
   const password = decoded.text.split(/\r?\n/, 1)[0] ?? "";
   if (password !== "") return password;
   throw new ProaError("USAGE", "Cannot read the password: the first line of stdin is empty", {
-    hint: "for a user that comes with a certificate: --no-password",
+    hint: "for a user that authenticates with a certificate, use --no-password",
   });
 }
 

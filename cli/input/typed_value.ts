@@ -23,7 +23,7 @@ export function typedValue(text: string): Uint8Array<ArrayBuffer> {
 }
 
 const notText = {
-  cannot: "take the value as it is typed",
+  cannot: "read the value argument",
   hint: "pass bytes through stdin or a file: proa kv put KEY - or proa kv put KEY @FILE",
 };
 

@@ -24,19 +24,19 @@ export function errorReport(thrown: unknown, json: boolean): ErrorReport {
 
 /** Errors of the system for files and directories, with the reason and a remedy. */
 const refusals: Readonly<Record<string, readonly [reason: string, hint: string]>> = {
-  EACCES: ["permission denied", "let this user write there, or name another place"],
-  EPERM: ["the system does not permit it", "let this user do that, or name another place"],
-  EROFS: ["the file system is read-only", "name a place that can be written"],
-  ENOSPC: ["the disk is full", "make room, or name a place on another disk"],
-  EDQUOT: ["the quota of this user is used up", "make room, or name a place on another disk"],
-  ENOENT: ["it does not exist, or its directory does not", "make the directory, or name another place"],
-  ENOTDIR: ["a part of the path is no directory", "name another place"],
+  EACCES: ["permission denied", "give this user write permission, or use another path"],
+  EPERM: ["operation not permitted", "check this user's permissions, or use another path"],
+  EROFS: ["the file system is read-only", "use a writable path"],
+  ENOSPC: ["the disk is full", "free disk space, or use a path on another disk"],
+  EDQUOT: ["the disk quota is exceeded", "free disk space, or use a path on another disk"],
+  ENOENT: ["no such file or directory", "create the directory, or use another path"],
+  ENOTDIR: ["a part of the path is not a directory", "use another path"],
   EISDIR: ["it is a directory", "name a file"],
-  ELOOP: ["it is a link that leads nowhere", "name another place"],
-  ENAMETOOLONG: ["the path is too long", "name another place"],
-  EMFILE: ["this process may open no more files", "allow more, as with: ulimit -n 4096"],
-  ENFILE: ["this machine has too many files open", "end what holds them open"],
-  EIO: ["the disk fails", "look at the log of the system"],
+  ELOOP: ["it is a broken symbolic link", "use another path"],
+  ENAMETOOLONG: ["the path is too long", "use another path"],
+  EMFILE: ["this process has too many open files", "raise the limit, for example: ulimit -n 4096"],
+  ENFILE: ["this machine has too many files open", "stop processes that hold many files open"],
+  EIO: ["disk I/O error", "check the system log"],
 };
 
 /** Codes that are never a mistake of the program. A write that fails with one does not say on which path. */
@@ -57,8 +57,8 @@ function machineReport(thrown: unknown): ProaError | null {
 
 function bugReport(thrown: unknown): ProaError {
   const reason = thrown instanceof Error ? thrown.message : String(thrown);
-  return new ProaError("INTERNAL", `Cannot go on: ${reason}`, {
-    hint: "this is a bug in proa; please report it with the output of proa version and what follows",
+  return new ProaError("INTERNAL", `Cannot continue: ${reason}`, {
+    hint: "this is a bug in proa; please report it with the output of proa version and the details below",
     applied: "unknown",
     cause: thrown,
   });

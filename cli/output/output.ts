@@ -25,7 +25,7 @@ function writeOut(bytes: Uint8Array): boolean {
   } catch (error) {
     const code = errorCode(error);
     if (code === null) throw error;
-    const hint = "the command itself was done; see where its output goes";
+    const hint = "the command itself completed; check where its output is redirected";
     throw new ProaError("LOCAL_RESOURCE", `Cannot write the output: ${code}`, { hint, applied: "yes", cause: error });
   }
 }

@@ -56,8 +56,8 @@ export class OutputStream {
   private checked(): this {
     if (!isatty(this.descriptor)) return this;
     this.close();
-    throw new ProaError("USAGE", "Cannot write to a terminal: what would come is no text", {
-      hint: "name a file, or send it on: proa … - | …",
+    throw new ProaError("USAGE", "Cannot write to a terminal: the output is binary", {
+      hint: "specify a file, or use a pipe: proa … - | …",
     });
   }
 }
@@ -88,7 +88,7 @@ async function openForWriting(path: string, deadline: number): Promise<number> {
       if (!isUnread) throw cannotWrite(path, error);
     }
     if (performance.now() >= deadline) {
-      throw new ProaError("WAIT_TIMEOUT", `Cannot write ${path}: nothing has opened the pipe to read it`, {
+      throw new ProaError("WAIT_TIMEOUT", `Cannot write ${path}: the pipe has no reader`, {
         hint: "start its reader first, or give it more time with --timeout",
       });
     }
@@ -100,7 +100,7 @@ function cannotWrite(typed: string, error: unknown): unknown {
   const code = errorCode(error);
   if (code === null) return error;
   return new ProaError("LOCAL_RESOURCE", `Cannot write ${typed}: ${code}`, {
-    hint: "name a file, a pipe or a device that can be written, or - for stdout",
+    hint: "specify a file, a pipe or a device that can be written, or - for stdout",
     cause: error,
   });
 }

@@ -17,8 +17,8 @@ export class WholeFile {
   constructor(private readonly typed: string) {
     const path = existsSync(typed) ? realpathSync(typed) : resolve(typed); // what a link points to is replaced, not the link
     if (existsSync(path) && !statSync(path).isFile()) {
-      throw new ProaError("USAGE", `Cannot write ${typed}: it is there, and no file`, {
-        hint: "name a file, or - for stdout",
+      throw new ProaError("USAGE", `Cannot write ${typed}: the path is not a regular file`, {
+        hint: "specify a file, or - for stdout",
       });
     }
     this.path = path;
@@ -63,7 +63,7 @@ export class WholeFile {
       const code = errorCode(error);
       if (code === null) throw error;
       throw new ProaError("LOCAL_RESOURCE", `Cannot write ${this.typed}: ${code}`, {
-        hint: "the directory must exist, be writable, and have room; what was under the name is untouched",
+        hint: "the directory must exist, be writable, and have free space; any existing file is unchanged",
         cause: error,
       });
     }

@@ -237,7 +237,7 @@ function invocationOfStop(
   const line = command ?? (isOption ? meant.options() : null);
   const see = `${similar === undefined ? "see" : `did you mean ${similar}? See`} ${helpCommand(path)}`;
   throw new ProaError("USAGE", `Cannot read the command line: ${problem}`, {
-    hint: line === null ? see : `here it is called: ${line}`,
+    hint: line === null ? see : `the equivalent command is: ${line}`,
   });
 }
 

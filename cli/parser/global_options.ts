@@ -13,15 +13,17 @@ export const globalOptions = {
     defaultText: "the context, a running demo, or 127.0.0.1:5001,:5002,:5003",
   }),
   context: option("name", text, "the saved context to use", { defaultText: "the current context" }),
-  ca: option("file", pathText, "the authorities whose nodes are trusted; makes connections speak TLS", {
-    defaultText: "ca.crt beside --cert, else those of the system",
+  ca: option("file", pathText, "the CA certificates to trust; enables TLS", {
+    defaultText: "ca.crt next to --cert, or the system trust store",
   }),
-  cert: option("file", pathText, "the certificate to show to nodes; makes connections speak TLS"),
-  key: option("file", pathText, "its private key", { defaultText: "beside --cert: ada.key for ada.crt" }),
-  user: option("name", text, "the user of a cluster that has users, as name or name:password", {
-    defaultText: "none; the password is PROA_PASSWORD, or asked for",
+  cert: option("file", pathText, "the client certificate; enables TLS"),
+  key: option("file", pathText, "the certificate's private key", {
+    defaultText: "next to --cert: ada.key for ada.crt",
   }),
-  space: option("name", spaceName, "the space whose keys, leases, settings or leader are meant", {
+  user: option("name", text, "the user to authenticate as: name or name:password", {
+    defaultText: "none; the password comes from PROA_PASSWORD or a prompt",
+  }),
+  space: option("name", spaceName, "the space (namespace) to operate on", {
     defaultText: "default",
   }),
   output: option("format", choice("table", "json", "jsonl"), "table, json or jsonl", {
@@ -32,10 +34,10 @@ export const globalOptions = {
   timeout: option("duration", duration, "how long the whole command may take, such as 150ms, 2s, 5m", {
     defaultText: "5s",
   }),
-  quiet: flag("leave out confirmations and notes", "q"),
-  verbose: flag("tell on stderr which endpoint is asked and what it says", "v"),
+  quiet: flag("omit confirmations and notes", "q"),
+  verbose: flag("log each contacted endpoint and its response to stderr", "v"),
   color: option("when", choice("auto", "always", "never"), "auto, always or never", { defaultText: "auto" }),
-  version: flag("print the version and leave", "V"),
+  version: flag("print the version and exit", "V"),
 } as const;
 
 export type GlobalInput = Input<Record<never, never>, typeof globalOptions>["options"];
@@ -53,7 +55,7 @@ export function environmentTwin(name: string): string | null {
 export function resolveGlobals(input: GlobalInput, env: Environment): Globals {
   if (input.json && input.output !== undefined && input.output !== "json") {
     throw new ProaError("USAGE", `Cannot print in two formats: --json and --output ${input.output}`, {
-      hint: "leave one of them out",
+      hint: "use only one of them",
     });
   }
   const files = {

@@ -12,19 +12,19 @@ export const groupSummaries: Readonly<Record<string, string>> = {
   kv: "Read and write keys",
   context: "Save and switch connection settings",
   lease: "Give keys a time to live",
-  leader: "Show the leader, or hand leadership over",
+  leader: "Show the leader or transfer leadership",
   cluster: "Show and change the cluster as a whole",
-  space: "Stores of their own in one cluster",
-  wait: "Wait until something is true",
+  space: "Manage spaces: independent namespaces in one cluster",
+  wait: "Wait for a cluster condition",
   node: "Run a node of a cluster",
   token: "Manage the tokens with which hosts join the cluster",
-  auth: "Switch access control on or off, and get tokens",
-  user: "Manage users and the roles that they have",
-  role: "Manage roles and what they allow",
-  snapshot: "Save the whole store, and make a new cluster of it",
-  log: "Look into the data directory of a stopped node",
-  config: "The settings of a node as a file",
-  cert: "Make and explain certificates",
+  auth: "Enable or disable authentication, and get tokens",
+  user: "Manage users and their roles",
+  role: "Manage roles and permissions",
+  snapshot: "Back up and restore a cluster",
+  log: "Inspect the data directory of a stopped node",
+  config: "Create and validate configuration files",
+  cert: "Issue and inspect certificates",
   demo: "Run a cluster of three nodes on this machine",
   lab: "Experiments that show how Raft works",
 };
@@ -66,7 +66,7 @@ function rootPage(table: readonly Command[]): readonly Part[] {
     { title: "Commands", rows },
     `Short forms: proa ${shortForms.join("|")} is proa kv ${shortForms.join("|")}`,
     { title: "Global options", rows: globalRows() },
-    "Global options stand before or after the command. Help for a command: proa help <command>",
+    "Global options can appear before or after the command. Help for a command: proa help <command>",
   ];
 }
 
@@ -75,7 +75,7 @@ function groupPage(path: readonly string[], commands: readonly Command[]): reado
     groupSummaries[path[0] ?? ""] ?? "",
     { title: "Usage", rows: [[`proa ${path.join(" ")} <verb> [arguments] [options]`, ""]] },
     { title: "Verbs", rows: verbRows(commands) },
-    `Help for a verb: proa help ${path.join(" ")} <verb>. Global options: proa help`,
+    `Help for a subcommand: proa help ${path.join(" ")} <verb>. Global options: proa help`,
   ];
 }
 
@@ -108,7 +108,7 @@ export function optionRows(specs: Readonly<Record<string, OptionOutline>>): read
 
 /** The global options, with `--help`, which the parser treats on its own. */
 export function globalRows(): readonly Row[] {
-  return [...optionRows(globalOptions), ["-h, --help", "show help for what stands before it, and leave"]];
+  return [...optionRows(globalOptions), ["-h, --help", "show help for the command and exit"]];
 }
 
 /** One row for each argument. */

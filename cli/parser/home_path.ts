@@ -18,10 +18,12 @@ export function homePath(typed: string): string {
 
 function problemOf(path: string): string | null {
   if (path === "") return "it is empty";
-  if (path.startsWith("~")) return `write the home directory of another user out, or ./${path}`;
+  if (path.startsWith("~")) return `write the full path of the other user's home directory, or ./${path}`;
   const [, variable] = /(?:^|[/\\])(\$(?:[A-Za-z_]\w*|\{\w+\}))/.exec(path) ?? [];
-  if (variable !== undefined) return `${variable} is not replaced here: write out what it stands for`;
-  return /\p{Cc}/u.test(path) ? "it has a tab or line end in it: write backslashes between single quotes" : null;
+  if (variable !== undefined) return `${variable} is not expanded here: write the full path`;
+  return /\p{Cc}/u.test(path)
+    ? "it contains a tab or a newline: put single quotes around a path with backslashes"
+    : null;
 }
 
 /** A path as it is typed. */

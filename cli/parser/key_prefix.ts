@@ -27,7 +27,7 @@ export function keyOrPrefix(
 ): { readonly key: string | undefined; readonly prefix: string | undefined } {
   if (prefix !== true && (prefix === undefined || key === undefined)) return { key, prefix };
   if (prefix === true && key !== undefined && key !== "") return { key: undefined, prefix: key };
-  const reason = prefix === true ? "--prefix lacks a prefix" : "a key and --prefix exclude each other";
+  const reason = prefix === true ? "--prefix needs a prefix" : "a key and --prefix are mutually exclusive";
   const hint = `proa kv ${verb} --prefix config/ means all keys below config/, and --prefix '' every key`;
   throw usageError(`kv ${verb}`, reason, hint);
 }

@@ -76,7 +76,7 @@ export function integer(min: number, max = Number.MAX_SAFE_INTEGER): Parse<numbe
 export const signedInteger: Parse<bigint> = (value) => {
   const number = /^[+-]?\d{1,19}$/.test(value) ? BigInt(value.replace(/^\+/, "")) : null;
   if (number !== null && BigInt.asIntN(64, number) === number) return number;
-  throw new InvalidValueError("expected an integer of 64 bits, such as 5 or -5");
+  throw new InvalidValueError("expected a 64-bit integer, such as 5 or -5");
 };
 
 /** A percentage such as `5` or `0.5`, from 0 to `max`. */
@@ -145,12 +145,12 @@ export const endpointList: Parse<readonly string[]> = (value) => [...new Set(spl
 export const serviceList: Parse<readonly string[]> = (value) => {
   const endpoints = [...new Set(splitEndpoints(value).map((each) => endpointIn(readClientEndpoint(each))))];
   const said = new Set(splitEndpoints(value).map((element) => isNamedSecure(element) === true));
-  if (said.size > 1) throw new InvalidValueError("expected all by https://, or none");
+  if (said.size > 1) throw new InvalidValueError("expected https:// on all endpoints or on none");
   return said.has(true) ? endpoints.map((named) => `https://${named}`) : endpoints;
 };
 
 /** The id of a request: an index, a name, and perhaps a number. */
 export const requestIdText: Parse<string> = (value) => {
   if (/^\d{1,15}-[A-Za-z0-9_]{1,64}(\.[1-9]\d{0,14})?$/.test(value)) return value;
-  throw new InvalidValueError("expected the id that the message of exit 4 names, such as 1042-k3J9x");
+  throw new InvalidValueError("expected the request id from the message of exit 4, such as 1042-k3J9x");
 };

@@ -15,7 +15,7 @@ export async function startedPid(child: ChildProcess): Promise<number> {
     const code = errorCode(error);
     if (code === null) throw error;
     throw new ProaError("LOCAL_RESOURCE", `Cannot run the command: its shell does not start (${code})`, {
-      hint: "see whether /bin/sh can be run, and how many processes there may be",
+      hint: "check that /bin/sh is executable, and check the process limit",
       cause: error,
     });
   }

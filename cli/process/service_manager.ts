@@ -26,7 +26,7 @@ export async function serviceManager(
   const path = env["NOTIFY_SOCKET"] ?? "";
   if (path === "") return nobody;
   const fail = (reason: string): ServiceManager => {
-    logger.log("warn", "the service manager cannot be told how this node is", { socket: path, reason });
+    logger.log("warn", "cannot notify the service manager", { socket: path, reason });
     return nobody;
   };
   let system: SocketFunctions;
@@ -36,7 +36,7 @@ export async function serviceManager(
     return fail(error instanceof Error ? error.message : String(error));
   }
   const send = (text: string): boolean => sendDatagram(system, path, text);
-  if (!send("STATUS=starting")) return fail("nothing takes datagrams there");
+  if (!send("STATUS=starting")) return fail("no process listens on the socket");
   feedWatchdog(env, () => send("WATCHDOG=1"));
   const tell = inOrder(send);
   return {

@@ -16,8 +16,8 @@ const endMs = 10_000;
 export function limitTime({ globals, deadline }: Context, json: boolean): void {
   const { timeoutMs } = globals;
   if (timeoutMs === null) return;
-  const error = new ProaError("WAIT_TIMEOUT", `Cannot go on: the ${durationText(timeoutMs)} of --timeout are over`, {
-    hint: "give it more time, or leave --timeout out",
+  const error = new ProaError("WAIT_TIMEOUT", `Timed out after ${durationText(timeoutMs)} (--timeout)`, {
+    hint: "raise or omit --timeout",
     applied: "unknown",
   });
   limitBlocking(deadline, error);

@@ -149,7 +149,7 @@ export class AuditLog {
     if (this.now() - this.complainedAt < complaintMs) return;
     this.complainedAt = this.now();
     const { path, logger } = this.options;
-    const hint = "make room: the node serves on, and the file will say how many lines are missing";
+    const hint = "free disk space; the node keeps serving, and the audit log will record how many lines were lost";
     logger.log("error", "audit log incomplete", { path, lost: this.lost, reason, hint });
   }
 

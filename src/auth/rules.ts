@@ -159,7 +159,7 @@ export class Rules implements State {
         Array.from({ length: reader.u16() }, () => readRight(reader)),
       );
     }
-    if (reader.remaining > 0) throw new CorruptError("bytes after the rules");
+    if (reader.remaining > 0) throw new CorruptError("trailing bytes after the access policy");
     return revision === 0 ? Rules.none : new Rules(revision, { enabled, secret, users, roles });
   }
 
@@ -249,7 +249,7 @@ function changedRole(state: State, change: RoleChange): State | RulesProblem {
     if (others.length === rights.length) return { reason: "noRight", name };
     return { ...state, roles: sorted(state.roles, name, others) };
   }
-  if (others.length >= rightsMax) return { reason: "tooMany", name: `${rightsMax} rights of a role` };
+  if (others.length >= rightsMax) return { reason: "tooMany", name: `${rightsMax} permissions of a role` };
   return { ...state, roles: sorted(state.roles, name, [...others, change.right].sort(compareRights)) };
 }
 

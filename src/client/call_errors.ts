@@ -22,7 +22,7 @@ export const upgradeFailed = "HTTP works, but the WebSocket upgrade failed";
 const seeStatus = "see which nodes serve: proa cluster status";
 
 export function unreachable(doing: string, tried: string): ProaError {
-  return new ProaError("UNREACHABLE", `Cannot ${doing}: no node answers`, { hint: seeStatus, tried: [tried] });
+  return new ProaError("UNREACHABLE", `Cannot ${doing}: no node responds`, { hint: seeStatus, tried: [tried] });
 }
 
 export function noNodeServes(doing: string, tried: readonly string[]): ProaError {
@@ -32,12 +32,12 @@ export function noNodeServes(doing: string, tried: readonly string[]): ProaError
   }
   const [code, reason] = tried.some((line) => line.endsWith("it knows no leader"))
     ? (["NO_LEADER", "no node knows a leader"] as const)
-    : (["UNREACHABLE", "no node answers"] as const);
+    : (["UNREACHABLE", "no node responds"] as const);
   return new ProaError(code, `Cannot ${doing}: ${reason}`, { hint: seeStatus, tried });
 }
 
 export function unknownOutcome(doing: string, tried: readonly string[], cause?: unknown): ProaError {
-  const text = `Cannot tell whether it took effect: ${doing} was sent, and no answer came`;
+  const text = `Cannot tell whether it took effect: ${doing} was sent, and no response arrived`;
   const detail = { hint: "read before you write again", tried, ...(cause === undefined ? {} : { cause }) };
   return new ProaError("OUTCOME_UNKNOWN", text, detail);
 }
@@ -45,13 +45,15 @@ export function unknownOutcome(doing: string, tried: readonly string[], cause?: 
 /** The node did what was asked, but what it said about it cannot be read. */
 export function damagedAnswer({ kind, doing }: Operation<unknown>, tried: string): ProaError {
   const applied = kind === "write" ? "unknown" : "no";
-  return new ProaError("INTERNAL", `Cannot read the answer to ${doing}`, { applied, tried: [tried] });
+  return new ProaError("INTERNAL", `Cannot read the response to ${doing}`, { applied, tried: [tried] });
 }
 
 /** Changes from `from` on are asked for, of a store that has not come as far. */
 export function futureWatch(from: number, revision: number): ProaError {
   return new ProaError("FUTURE_REVISION", `Cannot watch from revision ${from}: the store is at revision ${revision}`, {
-    hint: "it was made anew, or of an older snapshot, since that revision was seen: read what is there, and watch from then on",
+    hint:
+      "the cluster was recreated or restored from an older backup: read the current keys, then watch from " +
+      "their revision",
     revision,
   });
 }

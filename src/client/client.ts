@@ -194,7 +194,7 @@ export class Client {
     const changes = (begin: Promise<number>): AsyncGenerator<WatchedRevision, void, void> =>
       watchRange({ ...range, previous, only, progress, begin, newest, signal }, { router, clock });
     if (options.initial === true) {
-      if (from !== null) throw invalidCall("Cannot watch: from and initial exclude each other");
+      if (from !== null) throw invalidCall("Cannot watch: from and initial are mutually exclusive");
       const read = (page: KeyRange, revision: number | null): Promise<RangePage> => {
         const query = { ...page, limit: null, keysOnly: false, revision };
         return this.run(rangeOperation(query, "linearizable"), { signal });
@@ -288,14 +288,14 @@ function revisionOf({
   readonly ifRevision?: number;
 }): number | null {
   if (ifRevision === undefined) return ifAbsent === true ? 0 : null;
-  if (ifAbsent === true) throw invalidCall("Cannot write: ifAbsent and ifRevision exclude each other");
+  if (ifAbsent === true) throw invalidCall("Cannot write: ifAbsent and ifRevision are mutually exclusive");
   if (Number.isSafeInteger(ifRevision) && ifRevision > 0) return ifRevision;
   throw invalidCall(`Cannot write: ifRevision is ${ifRevision}, not a revision`);
 }
 
 function hangingOf({ lease, ttlMs }: Hanging): Pick<PutCommand, "lease" | "ttlMs"> {
   if (lease === undefined) return ttlMs === undefined ? {} : { ttlMs };
-  if (ttlMs !== undefined) throw invalidCall("Cannot put: lease and ttlMs exclude each other");
+  if (ttlMs !== undefined) throw invalidCall("Cannot put: lease and ttlMs are mutually exclusive");
   if (Number.isSafeInteger(lease) && lease > 0) return { lease };
   throw invalidCall(`Cannot put: lease is ${lease}, not the id of a lease`);
 }
@@ -311,13 +311,13 @@ function deletion({ revision, changed }: CommandResult): Deleted {
 function checkedRevision(revision: number | undefined): number | null {
   if (revision === undefined) return null;
   if (Number.isSafeInteger(revision) && revision > 0) return revision;
-  throw invalidCall(`Cannot read at revision ${revision}: a revision is a whole number from 1`);
+  throw invalidCall(`Cannot read at revision ${revision}: a revision must be a positive integer`);
 }
 
 function checkedLimit(limit: number | undefined): number | null {
   if (limit === undefined) return null;
   if (Number.isSafeInteger(limit) && limit > 0) return limit;
-  throw invalidCall(`Cannot read: the limit is ${limit}, not a whole number from 1`);
+  throw invalidCall(`Cannot read: the limit is ${limit}, not a positive integer`);
 }
 
 function checkedSpace(space: string | undefined): string | null {
@@ -327,14 +327,14 @@ function checkedSpace(space: string | undefined): string | null {
 
 function checkedTimeout(timeoutMs: number): number {
   if (timeoutMs > 0) return timeoutMs;
-  throw invalidCall(`Cannot wait for ${timeoutMs} ms: a timeout is positive`);
+  throw invalidCall(`Cannot wait for ${timeoutMs} ms: the timeout must be positive`);
 }
 
 /** Throws a `NotAppliedError` for files that cannot be read, and for endpoints that contradict them or each other. */
 function securityFor(endpoints: readonly string[], tls: TlsFiles | undefined): Security {
   const said = new Set(endpoints.flatMap((text) => isNamedSecure(text) ?? []));
   if (said.size > 1 || (said.has(false) && tls !== undefined))
-    throw invalidCall("Cannot connect: some endpoints are named by http://, and others speak TLS");
+    throw invalidCall("Cannot connect: the endpoints mix http:// and TLS");
   if (tls === undefined && !said.has(true)) return processSecurity();
   try {
     const files = new ClientFiles({ ca: tls?.ca ?? null, cert: tls?.cert ?? null, key: tls?.key ?? null });

@@ -50,19 +50,19 @@ export function readClientEndpoint(text: string): EndpointReading {
 export function readEndpoint(text: string): EndpointReading {
   const [, scheme = "http", rest = ""] = /^(?:([a-z][a-z0-9+.-]*):\/\/)?(.*)$/is.exec(text.trim()) ?? [];
   if (isSecureScheme[scheme.toLowerCase()] === undefined)
-    return refused(`nodes are reached by http:// or https://, not by ${scheme}://`);
+    return refused(`the scheme must be http:// or https://, not ${scheme}://`);
   const place = rest.replace(/\/+$/, "").toLowerCase();
-  if (/[/?#@]/.test(place)) return refused("an endpoint has no path and no user");
-  if (/^:?\d+$/.test(place)) return refused(`a port alone names no node: write 127.0.0.1:${place.replace(":", "")}`);
+  if (/[/?#@]/.test(place)) return refused("an endpoint cannot have a path or a user");
+  if (/^:?\d+$/.test(place)) return refused(`the host is missing: write 127.0.0.1:${place.replace(":", "")}`);
   if (/^\[?[0-9a-f:]+%/.test(place))
-    return refused("a URL cannot hold the zone of an IPv6 address: name the node otherwise");
+    return refused("a URL cannot hold the zone of an IPv6 address: use a host name or another address");
   const port = /(?<=^[^:]+:|\]:)\d+$/.exec(place)?.[0];
   if (port !== undefined && !isPort(port)) return refused(`a port is a number from 1 to 65535, not ${port}`);
   const colons = place.split(":").length - 1;
   if (colons > 1 && !place.startsWith("[")) return readBareAddress(place);
   if (isEndpoint(place)) return { ok: true, endpoint: place.replace(/^\[([\d.]+)\]/, "$1") };
   const hasNoPort = isEndpoint(`${place}:1`);
-  return refused(hasNoPort ? `${place} names no port: the service port is needed, such as ${place}:5001` : null);
+  return refused(hasNoPort ? `${place} has no port: the service port is needed, such as ${place}:5001` : null);
 }
 
 /**

@@ -33,7 +33,7 @@ export function spaceInPath(path: string): { readonly space: string; readonly pa
 export function explainedBySpaces(error: ProaError, endpoint: string): ProaError {
   if (error.code !== "INVALID_REQUEST" || !error.message.startsWith(`Cannot serve ${prefix.slice(0, -1)}`))
     return error;
-  return new ProaError("UPGRADE_NEEDED", `Cannot use spaces: the node at ${endpoint} runs a build that has none`, {
-    hint: "start all nodes with this build first: proa cluster status --json tells the version of each",
+  return new ProaError("UPGRADE_NEEDED", `Cannot use spaces: the node at ${endpoint} runs a version without spaces`, {
+    hint: "upgrade all nodes first: proa cluster status --json shows their versions",
   });
 }

@@ -6,29 +6,29 @@ const peer = integer("the other node");
 
 export const memberKinds = {
   "members-changed": kind({
-    about: "a node follows another configuration, from the moment that it is in its log",
+    about: "a node adopts a new configuration, as soon as it is in the node's log",
     facts: {
       index: integer("the entry that holds the configuration"),
       voters: integers("the nodes that vote"),
       learners: integers("the nodes that only receive the log"),
-      outgoing: integers("the voters before, during a change: then a majority of both must agree"),
+      outgoing: integers("the previous voters during a joint change, when both majorities must agree"),
     },
     text: ({ index, voters, learners, outgoing }) => {
-      const old = outgoing.length === 0 ? "" : `, together with a majority of the old ones ${listText(outgoing)}`;
+      const old = outgoing.length === 0 ? "" : `, together with a majority of the old voters ${listText(outgoing)}`;
       const others = learners.length === 0 ? "" : `; learners ${listText(learners)}`;
-      return `follows the configuration at ${String(index)}: voters ${listText(voters)}${old}${others}`;
+      return `adopts the configuration at ${String(index)}: voters ${listText(voters)}${old}${others}`;
     },
   }),
   "voters-bound": kind({
-    about: "the configuration notes on which data directory a voter keeps its promises",
-    facts: { index: integer("the entry that says so"), nodes: integers("all nodes that are bound now") },
+    about: "the configuration binds each voter to its data directory",
+    facts: { index: integer("the index of the configuration entry"), nodes: integers("all nodes that are bound now") },
     text: ({ index, nodes }) =>
       `notes at ${String(index)} on which data directories ${nodesText(nodes)} keep${nodes.length === 1 ? "s its" : " their"} votes`,
   }),
   removed: kind({
-    about: "a node learns that it has left the cluster for good",
+    about: "a node learns that it was removed from the cluster",
     facts: {},
-    text: () => "has left the cluster for good",
+    text: () => "was removed from the cluster",
   }),
 } as const;
 
@@ -39,17 +39,17 @@ export const peerKinds = {
     text: ({ peer, silentMs }) => `has heard nothing from node ${String(peer)} for ${durationText(silentMs)}`,
   }),
   "peer-back": kind({
-    about: "a node that was lost answers the leader again",
+    about: "an unreachable node responds to the leader again",
     facts: { peer, silentMs: millis("for how long it was silent") },
-    text: ({ peer, silentMs }) => `hears node ${String(peer)} again, after ${durationText(silentMs)}`,
+    text: ({ peer, silentMs }) => `hears from node ${String(peer)} again, after ${durationText(silentMs)}`,
   }),
 } as const;
 
 export const faultKinds = {
   "faults-set": kind({
-    about: "links between nodes are broken on purpose, or healed",
-    facts: { links: string("what is broken: 1 ↔ 2 cut; 2 → 3 delay 50ms; empty when all is healed") },
-    text: ({ links }) => (links === "" ? "no link is broken any more" : `breaks links on purpose: ${links}`),
+    about: "network faults are injected or cleared",
+    facts: { links: string("the active faults, such as 1 ↔ 2 cut; 2 → 3 delay 50ms; empty if there are none") },
+    text: ({ links }) => (links === "" ? "clears all network faults" : `injects network faults: ${links}`),
   }),
 } as const;
 
@@ -62,7 +62,7 @@ export const nodeKinds = {
       isNew: flag("whether its data directory is new"),
     },
     text: ({ isNew, ...log }, { term }) =>
-      isNew ? "starts for the first time" : `starts again in term ${String(term)} (${logEndText(log)})`,
+      isNew ? "starts for the first time" : `restarts in term ${String(term)} (${logEndText(log)})`,
   }),
   stopping: kind({ about: "a node is asked to stop", facts: {}, text: () => "stops" }),
 } as const;

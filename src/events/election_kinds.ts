@@ -4,8 +4,8 @@ import { durationText, logEndText, nodesText } from "./phrases.ts";
 
 const lastIndex = integer("the index of the last entry in its log; 0 for an empty log");
 const lastTerm = integer("the term of that entry");
-const silentMs = millis("for how long it has heard no leader");
-const candidate = integer("the node that asks");
+const silentMs = millis("the time since it last heard from a leader");
+const candidate = integer("the candidate");
 const forTerm = integer("the term that the candidate wants to lead");
 
 const refusalReasons = [
@@ -40,20 +40,20 @@ function refusalText(facts: Refusal, term: number): string {
   switch (facts.reason) {
     case "hears-leader":
       return facts.leader === null
-        ? "less than an election timeout has passed since it heard a leader, or started"
-        : `it heard leader ${String(facts.leader)} less than an election timeout ago`;
+        ? "less than an election timeout has passed since it heard from a leader or started"
+        : `it heard from leader ${String(facts.leader)} less than an election timeout ago`;
     case "leads":
-      return "it leads, and a majority answers it";
+      return "it is the leader and has an active quorum";
     case "past-term":
       return `it is in term ${String(term)} already`;
     case "has-voted":
-      return `it has given its vote of this term to node ${String(facts.votedFor)}`;
+      return `it already voted for node ${String(facts.votedFor)} in this term`;
     case "knows-leader":
       return `node ${String(facts.leader)} leads this term`;
     case "log-behind":
       return `its own log is more up-to-date (it ends at ${String(facts.lastIndex)}, term ${String(facts.lastTerm)})`;
     case "directory":
-      return "it is on another data directory than the cluster knows, and may have forgotten a vote";
+      return "its data directory is not the registered one, so it may have lost a vote";
   }
 }
 
@@ -61,7 +61,7 @@ const stepDownReasons = ["later-term", "leader-heard", "refused", "no-quorum", "
 
 export const electionKinds = {
   "election-timeout": kind({
-    about: "a node has heard no leader for its election timeout",
+    about: "a node's election timeout expires without contact from a leader",
     facts: { leader: integerOrNone("the leader that it followed"), silentMs },
     text: ({ leader, silentMs }) =>
       leader === null
@@ -69,18 +69,19 @@ export const electionKinds = {
         : `election timeout: no heartbeat from leader ${String(leader)} for ${durationText(silentMs)}`,
   }),
   "pre-votes-asked": kind({
-    about: "a node asks whether it could win, before it begins a term",
+    about: "a node checks whether it could win an election, before it starts a term",
     facts: { forTerm, silentMs, lastIndex, lastTerm },
     text: ({ forTerm, silentMs, ...log }) =>
-      `no heartbeat for ${durationText(silentMs)}: asks for pre-votes, whether it could win term ${String(forTerm)} (${logEndText(log)})`,
+      `no heartbeat for ${durationText(silentMs)}: asks for pre-votes for term ${String(forTerm)} ` +
+      `(${logEndText(log)})`,
   }),
   "pre-vote-granted": kind({
-    about: "a node would vote for a candidate; this binds it to nothing",
+    about: "a node grants a pre-vote, which is not binding",
     facts: { candidate, forTerm },
     text: ({ candidate, forTerm }) => `would vote for node ${String(candidate)} in term ${String(forTerm)}`,
   }),
   "pre-vote-refused": kind({
-    about: "a node would not vote for a candidate",
+    about: "a node rejects a pre-vote",
     facts: refusal,
     text: ({ candidate, forTerm, ...facts }, { term }) =>
       `would not vote for node ${String(candidate)} in term ${String(forTerm)}: ${refusalText(facts, term)}`,
@@ -91,19 +92,19 @@ export const electionKinds = {
       silentMs,
       lastIndex,
       lastTerm,
-      preVotes: integers("the nodes whose pre-votes let it go on, itself included; none in a transfer"),
+      preVotes: integers("the nodes that granted pre-votes, including itself; empty in a leadership transfer"),
       transferFrom: integerOrNone("the leader that told it to take over"),
     },
     text: ({ silentMs, transferFrom, ...log }, { term }) => {
       const why =
         transferFrom === null
           ? `no heartbeat for ${durationText(silentMs)}`
-          : `leader ${String(transferFrom)} hands over to it`;
+          : `leader ${String(transferFrom)} transfers leadership to it`;
       return `${why}: asks for votes in term ${String(term)} (${logEndText(log)})`;
     },
   }),
   "vote-granted": kind({
-    about: "a node gives its vote of the term to a candidate",
+    about: "a node votes for a candidate",
     facts: { candidate },
     text: ({ candidate }, { term }) => `votes for node ${String(candidate)} in term ${String(term)}`,
   }),
@@ -115,19 +116,19 @@ export const electionKinds = {
   }),
   elected: kind({
     about: "a candidate has the votes of a majority",
-    facts: { votes: integers("the nodes that voted for it"), voters: integer("how many nodes have a vote") },
+    facts: { votes: integers("the nodes that voted for it"), voters: integer("the number of voters") },
     text: ({ votes, voters }, { term }) =>
       `is elected leader of term ${String(term)} with ${String(votes.length)} of ${String(voters)} votes (${nodesText(votes)})`,
   }),
   "leader-followed": kind({
-    about: "a node hears the leader of its term for the first time",
+    about: "a node hears from the leader of its term for the first time",
     facts: { leader: integer("the leader") },
     text: ({ leader }, { term }) => `follows node ${String(leader)}, the leader of term ${String(term)}`,
   }),
   "stepped-down": kind({
     about: "a leader or candidate becomes a follower",
     facts: {
-      role: choice("what it was", ["leader", "candidate", "preCandidate"]),
+      role: choice("its previous role", ["leader", "candidate", "preCandidate"]),
       reason: choice("why it stepped down", stepDownReasons),
       from: integerOrNone("the node whose message made it step down"),
       refusedBy: integers("the nodes that refused to vote for it; none where that is not the reason"),
@@ -142,27 +143,27 @@ export const electionKinds = {
       const why = {
         "later-term": `${sender} is in term ${String(term)}`,
         "leader-heard": `${sender} leads`,
-        refused: `${nodesText(refusedBy)} refused, so that no majority is left`,
-        "no-quorum": "no majority answers it",
-        disk: "its disk does not answer",
+        refused: `${nodesText(refusedBy)} refused, so it cannot win a majority`,
+        "no-quorum": "it lost contact with the majority",
+        disk: "its disk is stalled",
         removed: "it is no longer a member",
       };
       return `${what}: ${why[reason]}`;
     },
   }),
   "transfer-started": kind({
-    about: "a leader begins to hand leadership over; it takes no writes until that ends",
-    facts: { to: integer("the node that is to lead") },
-    text: ({ to }) => `begins to hand leadership over to node ${String(to)}: takes no new entries meanwhile`,
+    about: "a leader starts a leadership transfer and pauses writes",
+    facts: { to: integer("the target node") },
+    text: ({ to }) => `starts transferring leadership to node ${String(to)} and pauses writes`,
   }),
   "transfer-ordered": kind({
-    about: "the next leader has the whole log, and is told to ask for votes at once",
-    facts: { to: integer("the node that is to lead") },
-    text: ({ to }) => `tells node ${String(to)}, which has the whole log, to ask for votes at once`,
+    about: "the transfer target has caught up and is told to start an election",
+    facts: { to: integer("the target node") },
+    text: ({ to }) => `tells node ${String(to)}, which has caught up, to start an election`,
   }),
   "transfer-failed": kind({
-    about: "the next leader did not take over in time",
-    facts: { to: integer("the node that was to lead") },
-    text: ({ to }) => `leads on: node ${String(to)} did not take over in time`,
+    about: "the transfer target did not take over in time",
+    facts: { to: integer("the transfer target") },
+    text: ({ to }) => `remains leader: node ${String(to)} did not take over in time`,
   }),
 } as const;

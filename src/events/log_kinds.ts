@@ -12,7 +12,7 @@ export const logKinds = {
     about: "a new leader begins its term with an empty entry",
     facts: { index: integer("the index of the entry") },
     text: ({ index }, { term }) =>
-      `appends an empty entry at ${String(index)}: once it is committed, so are all before it (no-op of term ${String(term)})`,
+      `appends a no-op entry at ${String(index)} (term ${String(term)}): committing it commits all earlier entries`,
   }),
   "entries-sent": kind({
     about: "a leader sends entries to a node",
@@ -22,13 +22,13 @@ export const logKinds = {
     isFlow: true,
   }),
   "entries-stored": kind({
-    about: "entries are on the disk of a node",
+    about: "a node has written entries to disk",
     facts: range,
     text: ({ entryTerm, ...range }) => `has ${entriesText(range)} (term ${String(entryTerm)}) on disk`,
     isFlow: true,
   }),
   "append-refused": kind({
-    about: "a follower lacks the entry that new ones would follow",
+    about: "a follower rejects entries because it lacks the preceding entry",
     facts: {
       leader: integer("the leader that sent them"),
       previousIndex: integer("the entry that it lacks"),
@@ -39,8 +39,11 @@ export const logKinds = {
       const why =
         lastIndex < previousIndex
           ? `its log ends at ${String(lastIndex)}`
-          : `its entry ${String(previousIndex)} is of another term`;
-      return `cannot append what leader ${String(leader)} sent after entry ${String(previousIndex)} (term ${String(previousTerm)}): ${why}`;
+          : `its entry ${String(previousIndex)} has a different term`;
+      return (
+        `rejects entries from leader ${String(leader)} after entry ${String(previousIndex)} (term ` +
+        `${String(previousTerm)}): ${why}`
+      );
     },
   }),
   "follower-behind": kind({
@@ -52,14 +55,15 @@ export const logKinds = {
     about: "a follower drops entries that were never committed and conflict with those of the leader",
     facts: { leader: integer("the leader whose entries take their place"), ...range },
     text: ({ leader, entryTerm, ...range }) =>
-      `cuts off its ${entriesText(range)} (term ${String(entryTerm)}), never committed: leader ${String(leader)} has others there`,
+      `truncates its uncommitted ${entriesText(range)} (term ${String(entryTerm)}) after a conflict with leader ` +
+      `${String(leader)}`,
   }),
   committed: kind({
-    about: "a leader finds entries on the disks of a majority, or a follower learns it",
+    about: "a leader commits entries that a majority has stored, or a follower learns of the commit",
     facts: {
       ...range,
       storedBy: integers("the voters that have them on disk; none on a follower, which only learns it"),
-      voters: integer("how many nodes decide"),
+      voters: integer("the number of voters"),
     },
     text: ({ storedBy, voters, entryTerm: _, ...range }) =>
       storedBy.length === 0
@@ -74,42 +78,44 @@ export const logKinds = {
     isFlow: true,
   }),
   "flow-skipped": kind({
-    about: "under load, only the first steps of entries in each second are told",
+    about: "per-entry events were omitted because of the rate limit",
     facts: {
       count: integer("how many events were left out: entries-sent, entries-stored, committed and applied"),
-      firstIndex: integer("the first entry that they were about"),
-      lastIndex: integer("the last entry that they were about"),
+      firstIndex: integer("the first entry of the omitted events"),
+      lastIndex: integer("the last entry of the omitted events"),
       commitIndex: integer("the last entry that it knows to be committed"),
     },
     text: ({ count, firstIndex, lastIndex, commitIndex }) =>
-      `is busy: ${String(count)} more steps for ${entriesText({ first: firstIndex, last: lastIndex })}, committed up to ${String(commitIndex)}`,
+      `is busy: ${String(count)} events omitted for ${entriesText({ first: firstIndex, last: lastIndex })}, ` +
+      `committed up to ${String(commitIndex)}`,
     isFlow: true,
   }),
   "snapshot-taken": kind({
-    about: "a node writes its store to a file, so that the log may forget what led to it",
+    about: "a node writes a snapshot so that it can compact its log",
     facts: {
-      index: integer("the last entry that the snapshot stands for"),
+      index: integer("the last entry that the snapshot covers"),
       bytes: integer("its size"),
       firstIndex: integer("where the log begins now"),
     },
     text: ({ index, bytes, firstIndex }) =>
-      `takes a snapshot of all up to entry ${String(index)} (${bytesText(bytes)}): its log begins at ${String(firstIndex)}`,
+      `takes a snapshot up to entry ${String(index)} (${bytesText(bytes)}): its log begins at ${String(firstIndex)}`,
   }),
   "snapshot-sent": kind({
-    about: "a leader begins to send a snapshot, because its log no longer has what the node needs",
+    about: "a leader starts sending a snapshot because the entries that a node needs are compacted",
     facts: {
       to: integer("the node that gets it"),
-      index: integer("the last entry that the snapshot stands for"),
+      index: integer("the last entry that the snapshot covers"),
       bytes: integer("its size"),
     },
     text: ({ to, index, bytes }) =>
-      `sends node ${String(to)} a snapshot up to entry ${String(index)} (${bytesText(bytes)}): its log no longer has what that node lacks`,
+      `sends node ${String(to)} a snapshot up to entry ${String(index)} (${bytesText(bytes)}): the missing entries ` +
+      "are compacted",
   }),
   "snapshot-installed": kind({
-    about: "a follower takes a snapshot of the leader in place of its own log",
+    about: "a follower replaces its log with the leader's snapshot",
     facts: {
       leader: integerOrNone("the leader that sent it"),
-      index: integer("the last entry that the snapshot stands for"),
+      index: integer("the last entry that the snapshot covers"),
       bytes: integer("its size"),
     },
     text: ({ index, bytes }) =>

@@ -50,7 +50,7 @@ export class FaultyRequests {
       end(phase === "leaving" ? { kind: "notSent", reason } : { kind: "lost", reason });
     };
     const cancelTimer = timers.at(deadline, () => {
-      fail("no answer in time");
+      fail("no response in time");
     });
     this.carry({ from: self, to: peer }, (isThere) => {
       if (phase === "ended") return;

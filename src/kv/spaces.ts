@@ -104,7 +104,7 @@ export class Spaces {
     const list: Space[] = [];
     for (let left = reader.u32(); left > 0; left--) {
       const id = reader.u32();
-      if (id <= (list.at(-1)?.id ?? 0) || id >= nextId) throw new CorruptError("a space whose id cannot be");
+      if (id <= (list.at(-1)?.id ?? 0) || id >= nextId) throw new CorruptError("invalid space id");
       list.push({ id, ...readSpace(reader) });
     }
     if (reader.remaining > 0) throw new CorruptError("bytes after the spaces");

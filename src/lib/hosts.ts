@@ -40,7 +40,7 @@ export function parseAllowedHost(text: string): Host {
       .replace(/\/$/, ""),
   );
   if (host !== null && !host.name.includes("*")) return host;
-  throw new ProaError("USAGE", `Cannot allow the host ${JSON.stringify(text)}: it is not a name`, {
+  throw new ProaError("USAGE", `Cannot allow the host ${JSON.stringify(text)}: it is not a host name`, {
     hint: "write each as a browser shows it, such as kv.example.org or kv.example.org:8443; there are no wildcards",
   });
 }

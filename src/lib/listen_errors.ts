@@ -17,7 +17,9 @@ export function portError(error: unknown, address: { readonly hostname: string; 
   const foreign = code === "EADDRNOTAVAIL" || code === "EACCES" || isLookupFailure(error);
   if (!foreign) return error;
   return new ProaError("LOCAL_RESOURCE", `Cannot listen on ${endpoint}: ${reason(code)}`, {
-    hint: "name an address of this machine and a port that may be opened; if others reach it by another: --listen and --listen-service",
+    hint:
+      "use a local address and a permitted port; if the advertised address is not local, set --listen and " +
+      "--listen-service",
     cause: error,
   });
 }

@@ -46,7 +46,7 @@ const otherForms: readonly (readonly [string, readonly number[]])[] = [
   ["it is a PDF", [0x25, 0x50, 0x44, 0x46, 0x2d]],
   ["it is an SQLite database", [0x53, 0x51, 0x4c, 0x69, 0x74, 0x65, 0x20]],
   [
-    "it is a dump of Redis: see docs/guides/importing.md for the keys of a running one",
+    "it is a Redis dump: see docs/guides/importing.md to import from a running Redis",
     [0x52, 0x45, 0x44, 0x49, 0x53, 0x30],
   ],
   ["it is in UTF-32: save it as UTF-8", [0xff, 0xfe, 0x00, 0x00]],

@@ -174,7 +174,7 @@ export class LocalCluster {
     if (failure !== null) return failure;
     const [late] = waiting.keys();
     if (late === undefined || waiting.size < servers.length / 2) return null;
-    return this.failure(late, "could not serve in time");
+    return this.failure(late, "was not ready in time");
   }
 
   /** Whether node `id` can serve. What answers at its port may belong to another cluster, which was faster to take it. */
@@ -217,7 +217,7 @@ export class LocalCluster {
     const { security } = this;
     const serves = async (): Promise<boolean> => (await nodeView(formatHostPort(service), security))?.pid === child.pid;
     const decided = await waitUntil(deadline, async () => this.ended(id) !== null || (await serves()));
-    const reason = this.ended(id) ?? (decided ? null : "did not answer in time");
+    const reason = this.ended(id) ?? (decided ? null : "did not respond in time");
     return reason === null ? null : this.failure(id, reason);
   }
 
@@ -279,7 +279,7 @@ export class LocalCluster {
     const failure = this.firstEnded(servers);
     if (failure !== null) return failure;
     const [late] = waiting.keys();
-    if (late !== undefined) return this.failure(late, "did not answer in time");
+    if (late !== undefined) return this.failure(late, "did not respond in time");
     await waitUntil(Math.min(deadline, performance.now() + brokenPatienceMs), async () => {
       const ready = await Promise.all(servers.map(({ service }) => nodeIsReady(formatHostPort(service), security)));
       return ready.filter(Boolean).length > servers.length / 2;
@@ -313,7 +313,7 @@ export class LocalCluster {
   private ended(id: number): string | null {
     const end = this.children.get(id)?.end ?? null;
     if (end === null) return null;
-    return end.signal === null ? `ended with status ${String(end.code)}` : `was ended by ${end.signal}`;
+    return end.signal === null ? `exited with status ${String(end.code)}` : `was killed by ${end.signal}`;
   }
 }
 
@@ -325,15 +325,15 @@ export function leaderOf(states: readonly NodeState[]): number | null {
 
 function unusable(directory: string, cause: unknown): ProaError {
   const reason = cause instanceof Error && "code" in cause ? String(cause.code) : String(cause);
-  return new ProaError("LOCAL_RESOURCE", `Cannot keep a cluster in ${directory}: ${reason}`, {
-    hint: "name a directory that can be written, with --dir DIRECTORY or the variable XDG_STATE_HOME",
+  return new ProaError("LOCAL_RESOURCE", `Cannot store a cluster in ${directory}: ${reason}`, {
+    hint: "specify a directory that can be written, with --dir DIRECTORY or the variable XDG_STATE_HOME",
     cause,
   });
 }
 
 function cannotEnd(processes: readonly { readonly pid: number }[]): ProaError {
   const pids = processes.map(({ pid }) => pid).join(", ");
-  return new ProaError("LOCAL_RESOURCE", `Cannot end process ${pids}: it is still there after SIGKILL`, {
+  return new ProaError("LOCAL_RESOURCE", `Cannot stop process ${pids}: it is still running after SIGKILL`, {
     hint: "its disk may hang; look at it with `ps -o pid,stat,wchan,args -p PID`",
   });
 }

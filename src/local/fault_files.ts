@@ -32,7 +32,7 @@ export function secretIn(directory: string): string {
   } catch (error) {
     const code = errorCode(error);
     if (code === null) throw error;
-    throw new ProaError("LOCAL_RESOURCE", `Cannot keep the secret of faults in ${directory}: ${code}`, {
+    throw new ProaError("LOCAL_RESOURCE", `Cannot store the fault injection secret in ${directory}: ${code}`, {
       hint: "it must be a directory that this user can write",
       cause: error,
     });
@@ -51,8 +51,8 @@ export function readFaults(directory: string): readonly LinkFault[] {
   const path = join(directory, "links.json");
   const { links } = readJsonObject(path) ?? { links: [] };
   if (Array.isArray(links) && links.every(isLinkFault)) return links.map(fromJson);
-  throw new ProaError("LOCAL_RESOURCE", `Cannot read which links are broken: ${path} is damaged`, {
-    hint: "delete the file, and say again what is to be broken",
+  throw new ProaError("LOCAL_RESOURCE", `Cannot read the fault rules: ${path} is damaged`, {
+    hint: "delete the file, then inject the faults again",
   });
 }
 

@@ -26,7 +26,7 @@ export function parseListenAddress(text: string): ListenAddress {
     new ProaError("USAGE", `Cannot listen on ${JSON.stringify(text)}: ${reason}`, {
       hint: "write an address of this machine, with a port or without: 0.0.0.0, 10.0.0.1:4001, [::]:4001",
     });
-  if (match === null || authority === "") throw fail("it is no address");
+  if (match === null || authority === "") throw fail("it is not an address");
   const [, bracketed, named = "", portText] = match;
   const port = portText === undefined ? null : Number(portText);
   if (port !== null && (port < 1 || port > portMax)) throw fail(`${port} is not between 1 and ${portMax}`);

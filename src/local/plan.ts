@@ -27,7 +27,9 @@ export async function planCluster(layout: Layout, nodes: number | null, skipped 
   const count = fresh ? (nodes ?? nodesDefault) : nodesOfData(layout, withData);
   if (nodes !== null && nodes !== count) {
     throw new ProaError("USAGE", `Cannot start ${nodes} nodes: ${layout.directory} holds a cluster of ${count}`, {
-      hint: `leave --nodes out to go on with it; \`proa demo down --wipe --dir ${quoteWord(layout.directory)}\` deletes it`,
+      hint:
+        `omit --nodes to resume that cluster; \`proa demo down --wipe --dir ${quoteWord(layout.directory)}\` ` +
+        "deletes it",
     });
   }
   const { servers, taken } = await planPorts(count, skipped);
@@ -40,7 +42,7 @@ function nodesOfData(layout: Layout, withData: readonly number[]): number {
   if (file === null) {
     throw new ProaError(
       "DATA_FOREIGN",
-      `Cannot start a cluster in ${layout.directory}: it holds nodes of another one`,
+      `Cannot start a cluster in ${layout.directory}: it holds nodes of another cluster`,
       {
         hint: "choose an empty directory, or one that does not exist",
       },

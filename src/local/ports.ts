@@ -16,7 +16,7 @@ const blocksMax = 50;
 /** Where {@link freePorts} draws: above the ports that services are known by, below those of outgoing connections. */
 const drawnPorts = { from: 16_384, to: 32_767 };
 
-const busyHint = "stop what listens there; `ss -ltnp` or `lsof -iTCP -sTCP:LISTEN` lists it";
+const busyHint = "stop the process that listens there; `ss -ltnp` or `lsof -iTCP -sTCP:LISTEN` lists it";
 
 export interface PortPlan {
   readonly servers: readonly ServerAddress[];

@@ -65,7 +65,7 @@ function parseServer(element: string, position: number): ServerAddress {
   if (element === "") throw invalid(`element ${position} is empty`);
   if (rest.length > 0) throw fail("has more than an id and two addresses");
   const id = /^[0-9]+$/.test(idText) ? Number(idText) : 0;
-  if (id < 1 || id > idMax) throw fail(`starts with "${idText}", which is not a node id (a whole number from 1)`);
+  if (id < 1 || id > idMax) throw fail(`starts with "${idText}", which is not a node id (a positive integer)`);
   if (replicateText === undefined) throw fail("has no address");
   const replicate = parseHostPort(replicateText, fail);
   if (serviceText !== undefined) return { id, replicate, service: parseHostPort(serviceText, fail) };

@@ -198,7 +198,7 @@ export class Group<M extends Machine = Machine> {
     this.unreadableLogged = unreadable.index;
     this.logger.log("error", "entry refused", {
       ...unreadable,
-      hint: "start this node with the proa that the leader runs",
+      hint: "start this node with the same version of proa as the leader",
     });
   }
 
@@ -306,7 +306,9 @@ export class Group<M extends Machine = Machine> {
   private onRemoved(): void {
     this.tell({ kind: "removed", facts: {} });
     this.wasRemoved = true;
-    this.logger.log("warn", "this node has left the cluster for good", { advice: "stop it and delete its directory" });
+    this.logger.log("warn", "this node has left the cluster permanently", {
+      advice: "stop it and delete its directory",
+    });
   }
 
   private onApplied(entry: Entry): void {

@@ -7,11 +7,13 @@ export function refusedDirectory(id: NodeId, { membership }: Readonly<RaftState>
   const unused = 1 + Math.max(id, ...membersOf(membership), ...membership.retired);
   return new ProaError(
     "DATA_FOREIGN",
-    `Cannot go on as node ${id}: the cluster knows it by another data directory, and what node ${id} has promised is not in this one`,
+    `Cannot run as node ${id}: the cluster has registered another data directory, and this one lacks the log and ` +
+      `vote of node ${id}`,
     {
       hint:
-        `start it on the directory that it had; if that is lost, replace the node by one with an id that was never used: ` +
-        `proa cluster remove ${id}, then proa cluster add ${unused} HOST:PORT, and on an empty directory proa node start --id ${unused} --join ENDPOINT`,
+        "start it on its original directory; if that is lost, replace the node by one with an id that was never " +
+        `used: proa cluster remove ${id}, then proa cluster add ${unused} HOST:PORT, and on an empty directory ` +
+        `proa node start --id ${unused} --join ENDPOINT`,
     },
   );
 }

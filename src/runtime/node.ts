@@ -17,5 +17,5 @@ export const nodeRuntime: Runtime = {
   serve: serveNode,
   listen: listenNode,
   openUdp: openNodeUdp,
-  openSocketFunctions: () => Promise.reject(new Error("Node.js calls no C library")),
+  openSocketFunctions: () => Promise.reject(new Error("Node.js cannot call C libraries")),
 };

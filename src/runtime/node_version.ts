@@ -10,7 +10,9 @@ export function requireSqlite(): void {
     "LOCAL_RESOURCE",
     `Cannot run proa on Node.js ${process.versions.node}: it comes without SQLite`,
     {
-      hint: "install Node.js 22.13 or newer, or the executable of proa, which needs none; the client library runs here, too",
+      hint:
+        "install Node.js 22.13 or newer, or the standalone proa executable; the client library works on this " +
+        "version",
     },
   );
 }

@@ -17,7 +17,9 @@ export function selfOf(node: Node, settings: NodeSettings): ServerAddress {
 export function notListed(id: number, servers: readonly { readonly id: number }[]): ProaError {
   const names = servers.map((server) => server.id).join(", ");
   return new ProaError("USAGE", `Cannot start node ${String(id)}: the server list names ${names}`, {
-    hint: `add the node to --servers, or correct --id; a running cluster is told by: proa cluster add ${String(id)} host:port`,
+    hint:
+      "add the node to --servers, or correct --id; to add it to a running cluster: proa cluster add " +
+      `${String(id)} host:port`,
   });
 }
 

@@ -104,7 +104,7 @@ function auditOf({ id, audit = null }: NodeSettings, logger: Logger): AuditLog |
     const reason = errorCode(error);
     if (reason === null) throw error;
     throw new ProaError("LOCAL_RESOURCE", `Cannot open the audit log ${audit.path}: ${reason}`, {
-      hint: "make its directory, or name another file with --audit-log",
+      hint: "create its directory, or specify another file with --audit-log",
       cause: error,
     });
   }

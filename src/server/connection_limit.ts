@@ -51,7 +51,7 @@ export function newConnectionLimit(options: ConnectionLimitOptions): ConnectionL
     loggedAt = clock.now();
     const reason =
       "the other file descriptors are kept for files and peers: raise the limit (ulimit -n) to serve more clients";
-    logger.log("warn", "no room for more clients", { connections: connectionsMax(), ...counts, reason });
+    logger.log("warn", "client connection limit reached", { connections: connectionsMax(), ...counts, reason });
   };
   return {
     connectionsMax,
@@ -64,9 +64,10 @@ export function newConnectionLimit(options: ConnectionLimitOptions): ConnectionL
         { node, group: groupZero },
         new ProaError(
           "OVERLOADED",
-          `Cannot take the connection: this node serves ${connectionsMax()} clients, all that it has file descriptors for`,
+          `Cannot accept the connection: this node serves ${connectionsMax()} clients, the most that its file ` +
+            "descriptor limit allows",
           {
-            hint: "ask another node, or raise the limit of this one (ulimit -n)",
+            hint: "try another node, or raise the limit of this one (ulimit -n)",
           },
         ),
       );

@@ -53,7 +53,7 @@ export function makeBreakable(
     if (broken === before) return;
     listener(broken);
     if (broken === "") logger.log("info", "links healed");
-    else logger.log("info", "links broken on purpose", { links: broken });
+    else logger.log("info", "network faults injected", { links: broken });
   };
   reload();
   const isSecret = (text: string): boolean => timingSafeEqual(digest(text), digest(secretIn(directory)));

@@ -17,8 +17,8 @@ export function refuseNowhere(settings: NodeSettings): void {
     if (!servers.some((server) => server.id === id)) throw notListed(id, servers);
     return;
   }
-  throw new ProaError("USAGE", `Cannot start node ${String(id)}: ${data} is new, and no cluster is named`, {
-    hint: "name all nodes of a new cluster with --servers, or a running one with --join host:port",
+  throw new ProaError("USAGE", `Cannot start node ${String(id)}: ${data} is new, and no cluster was specified`, {
+    hint: "specify all nodes of a new cluster with --servers, or a running one with --join host:port",
   });
 }
 
@@ -42,6 +42,6 @@ export function refuseOtherMembers(node: Pick<Node, "inspect">, { id, servers, d
 /** Whoever reaches a replicate port without a key can read and change everything. */
 export function warnOfOpenDoor(replicate: HostPort, logger: Logger): void {
   if (isLoopback(replicate.host)) return;
-  const reason = "without --cluster-key-file everybody who reaches the replicate port can read and change all data";
+  const reason = "without --cluster-key-file anyone who can reach the replicate port can read and change all data";
   logger.log("warn", "no cluster key", { replicate: formatHostPort(replicate), reason });
 }

@@ -26,26 +26,26 @@ export function refusalError(
   const action = `Cannot ${verbs[kind]}`;
   switch (reason) {
     case "notLeader": {
-      const hint = leader === null ? "ask another node" : `ask node ${leader}, which leads`;
-      return new ProaError("NOT_LEADER", `${action}: this node does not lead`, { hint });
+      const hint = leader === null ? "try another node" : `send the request to the leader, node ${leader}`;
+      return new ProaError("NOT_LEADER", `${action}: this node is not the leader`, { hint });
     }
     case "noLeader":
       return new ProaError("NO_LEADER", `${action}: no leader is known`, { hint: "proa cluster status" });
     case "transferring":
-      return new ProaError("TRANSFERRING", `${action}: leadership is being handed over`, { hint: tryAgain });
+      return new ProaError("TRANSFERRING", `${action}: leadership is being transferred`, { hint: tryAgain });
     case "overloaded":
-      return new ProaError("OVERLOADED", `${action}: too many requests wait already`, {
+      return new ProaError("OVERLOADED", `${action}: too many requests are queued`, {
         hint: `${tryAgain} with fewer requests at once`,
       });
     case "stopping":
-      return new ProaError("STOPPING", `${action}: this node is stopping`, { hint: "ask another node" });
+      return new ProaError("STOPPING", `${action}: this node is stopping`, { hint: "try another node" });
     case "removed":
       return new ProaError("REMOVED", `${action}: ${hasLeft}`, { hint: `ask ${otherEndpoints(node).join(",")}` });
   }
 }
 
 /** What a removed node answers. */
-export const hasLeft = "this node has left the cluster for good";
+export const hasLeft = "this node has left the cluster permanently";
 
 /** The service ports of the other nodes, as far as `node` knows: what it knew last, if it has left. */
 export function otherEndpoints(node: NodeAddresses): readonly string[] {
@@ -70,7 +70,7 @@ export function heldError(kind: RequestKind, held: HeldReason, timeoutMs: number
     return new ProaError("OVERLOADED", `${action}: the cluster was overloaded for ${timeoutMs} ms`, { hint: tryAgain });
   }
   if (held.reason === "transferring") {
-    return new ProaError("TRANSFERRING", `${action}: leadership was being handed over for ${timeoutMs} ms`, { hint });
+    return new ProaError("TRANSFERRING", `${action}: leadership was being transferred for ${timeoutMs} ms`, { hint });
   }
   return new ProaError("NO_LEADER", `${action}: no leader was found within ${timeoutMs} ms`, { hint });
 }
@@ -98,14 +98,14 @@ function unknownText(reason: UnknownReason): string {
     case "timeout":
       return `no majority confirmed it within ${reason.timeoutMs} ms`;
     case "connection":
-      return `the leader, node ${reason.leader}, was asked and did not answer (${reason.why})`;
+      return `the leader, node ${reason.leader}, did not respond to the forwarded request (${reason.why})`;
   }
 }
 
 /** The error for a request whose id was used by another one before. */
 export function reusedError(): ProaError {
   return new ProaError("REQUEST_REUSED", "Cannot write: the request id was used before, for another request", {
-    hint: "repeat exactly what was sent with it, or take a new id: nothing was changed now",
+    hint: "nothing was changed: repeat the original request exactly, or use a new id",
   });
 }
 
@@ -135,7 +135,7 @@ export function otherLeaderError(leader: NodeId, to: NodeId): ProaError {
 /** Why a node cannot become the leader that its group does not know. */
 function unknownTarget(to: NodeId | null, { servers }: NodeAddresses): string {
   if (to === null) return "there is no other voter";
-  return servers.some(({ id }) => id === to) ? `node ${to} does not have the space` : `there is no node ${to}`;
+  return servers.some(({ id }) => id === to) ? `node ${to} does not host the space` : `there is no node ${to}`;
 }
 
 /** The error for a leader transfer that did not end well. */
@@ -153,7 +153,7 @@ export function transferError(
         alreadyLeader: `${target} already leads`,
         unknownNode: unknownTarget(to, node),
         learner: `${target} does not vote`,
-        transferring: "leadership is being handed over already",
+        transferring: "a transfer is already in progress",
       }[outcome.reason];
       const passing = outcome.reason === "transferring";
       return new ProaError("TRANSFER_REFUSED", `Cannot transfer leadership: ${why}`, {
@@ -165,7 +165,9 @@ export function transferError(
     case "timedOut": {
       if (outcome.leader === node.id) {
         return new ProaError("TRANSFER_REFUSED", `Cannot transfer leadership: ${target} did not take over in time`, {
-          hint: `node ${node.id} leads on; see in proa cluster status whether the target is up and caught up`,
+          hint:
+            `node ${node.id} is still the leader; check with proa cluster status whether the target is up ` +
+            "and caught up",
           passing: true,
         });
       }

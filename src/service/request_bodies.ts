@@ -98,5 +98,5 @@ function overloaded(wanted: BodyRequest): ProaError {
 
 /** The client disconnected or broke the rules of HTTP: no runtime has an error of its own for either. */
 function brokenOff(wanted: BodyRequest, cause: unknown): ProaError {
-  return new ProaError("INVALID_REQUEST", `Cannot ${wanted.action}: ${wanted.what} broke off`, { cause });
+  return new ProaError("INVALID_REQUEST", `Cannot ${wanted.action}: ${wanted.what} was interrupted`, { cause });
 }

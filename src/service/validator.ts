@@ -44,7 +44,7 @@ export class Validator {
       kind === "write" ? validateCommands(body, this.commandLimits(group, sizes, level)) : validateQueries(body);
     if (!check.ok) return check;
     if (check.count !== count)
-      return refused("INVALID_REQUEST", `Cannot ${kind}: the request announces ${count} and holds ${check.count}`);
+      return refused("INVALID_REQUEST", `Cannot ${kind}: the request declares ${count} but holds ${check.count}`);
     const { queriesMax } = this.limits;
     if (kind === "write" || count <= queriesMax) return null;
     return refused("TOO_LARGE", `Cannot read: the request holds ${count} queries, the limit is ${queriesMax}`);

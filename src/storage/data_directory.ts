@@ -117,9 +117,13 @@ function refuseOtherFiles(directory: string): void {
   refuseEtcdDirectory(directory);
   // A joining node stores its certificates in pki before it has a store.
   if (namesIn(directory).every((name) => isOurs(name) || name === "pki")) return;
-  throw new ProaError("DATA_FOREIGN", `Cannot open ${directory}: it is not empty, and no data of proa is in it`, {
-    hint: "choose an empty directory, or one that does not exist",
-  });
+  throw new ProaError(
+    "DATA_FOREIGN",
+    `Cannot open ${directory}: it is not empty, and it is not a proa data directory`,
+    {
+      hint: "choose an empty directory, or one that does not exist",
+    },
+  );
 }
 
 /** What another process that is just creating the directory may put into it. */
@@ -159,9 +163,13 @@ function foreignStore(storage: SqliteStorage, directory: string): ProaError {
 
 function createIdentity(storage: SqliteStorage, directory: string, owner: Owner): Identity {
   if (storage.hasGroups) {
-    throw new ProaError("DATA_FOREIGN", `Cannot open ${directory}: ${databaseFile} is there, but no ${identityFile}`, {
-      hint: `put back the ${identityFile} of this directory: it held ${storage.owner}`,
-    });
+    throw new ProaError(
+      "DATA_FOREIGN",
+      `Cannot open ${directory}: ${databaseFile} exists, but ${identityFile} is missing`,
+      {
+        hint: `put back the ${identityFile} of this directory: it held ${storage.owner}`,
+      },
+    );
   }
   const identity = { ...owner, directoryNumber: newDirectoryNumber() };
   storage.claim(encodeIdentity(identity));
@@ -172,7 +180,7 @@ function createIdentity(storage: SqliteStorage, directory: string, owner: Owner)
 function withoutStore(directory: string): ProaError {
   return new ProaError(
     "DATA_CORRUPT",
-    `Cannot open ${directory}: ${databaseFile} is gone, and with it this node's votes`,
+    `Cannot open ${directory}: ${databaseFile} is missing, and with it this node's votes`,
     {
       hint: `put ${databaseFile} back, or replace the node by one with a new id and an empty directory`,
     },

@@ -31,7 +31,9 @@ export function lockDirectory(location: DirectoryLocation): DirectoryLock {
   makePrivate(join(location.directory, lockFile));
   if (lock !== null) return lock;
   throw new ProaError("DATA_LOCKED", `Cannot open ${location.directory}: another process holds it`, {
-    hint: `choose another one, or stop the node that runs on it: proa node stop --data ${quoteWord(location.directory)}`,
+    hint:
+      "choose another directory, or stop the node that runs on it: proa node stop --data " +
+      `${quoteWord(location.directory)}`,
   });
 }
 

@@ -76,7 +76,7 @@ export function explainingFileErrors<T>(action: string, work: () => T): T {
     const diskFailed = ["EIO", "ENOSPC", "EDQUOT"].includes(String(cause.code));
     throw new ProaError(diskFailed ? "DISK_FAILED" : "LOCAL_RESOURCE", `Cannot ${action}: ${cause.message}`, {
       hint: diskFailed
-        ? "see to the disk or free space, then start the node again: nothing was promised that is not on disk"
+        ? "repair the disk or free space, then restart the node; everything it acknowledged is on disk"
         : "the directory and its files must be readable and writable for the user that runs the node",
       cause,
     });

@@ -82,7 +82,7 @@ export function decodeIdentity(directory: string, text: string): Identity {
   const object = parseObject(text);
   if (typeof object?.["format"] === "number" && object["format"] > format) {
     throw new ProaError("DATA_FOREIGN", `Cannot open ${directory}: ${identityFile} has format ${object["format"]}`, {
-      hint: `this proa knows only format ${format}: start the node with the version that wrote it`,
+      hint: `this proa supports only format ${format}: start the node with the version that wrote it`,
     });
   }
   const owner = { clusterId: object?.["cluster_id"], cluster: object?.["cluster"], nodeId: object?.["node_id"] };
@@ -91,7 +91,7 @@ export function decodeIdentity(directory: string, text: string): Identity {
     object?.["format"] === formatWithoutNumber || (object?.["format"] === format && directoryNumber !== 0);
   if (isKnown && isOwner(owner) && isCount(directoryNumber)) return { ...owner, directoryNumber };
   throw new ProaError("DATA_CORRUPT", `Cannot open ${directory}: ${identityFile} is damaged`, {
-    hint: "put back the file that was there; if it is lost, replace the node by one with a new id and an empty directory",
+    hint: "restore the original file; if it is lost, replace the node by one with a new id and an empty directory",
   });
 }
 

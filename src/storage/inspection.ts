@@ -47,7 +47,7 @@ export function inspectDirectory<T>(location: InspectedLocation, look: (log: Sto
   const { runtime, directory, scratch } = location;
   if (!existsSync(join(directory, databaseFile))) {
     throw new ProaError("NOT_FOUND", `Cannot read the log in ${directory}: there is no ${databaseFile}`, {
-      hint: "name the directory that a node was started with as --data",
+      hint: "specify the --data directory of a node",
     });
   }
   const copy = mkdtempSync(join(scratch, "proa-log-"));
@@ -64,7 +64,7 @@ export function inspectDirectory<T>(location: InspectedLocation, look: (log: Sto
   } catch (error) {
     if (!(error instanceof SqliteError)) throw error;
     throw new ProaError("DATA_CORRUPT", `Cannot read the log in ${directory}: ${error.message}`, {
-      hint: "the file is no database, or too damaged to be opened: replace the node by one with a new id",
+      hint: "the file is not a database, or too damaged to be opened: replace the node by one with a new id",
       cause: error,
     });
   } finally {

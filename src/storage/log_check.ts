@@ -45,9 +45,7 @@ export function checkDirectory(
   const problems: string[] = [];
   const frame = damagedWalFrame(join(directory, `${databaseFile}-wal`));
   if (frame !== null) {
-    problems.push(
-      `${databaseFile}-wal: frame ${frame} is damaged, and what follows it was acknowledged: it is not looked at below`,
-    );
+    problems.push(`${databaseFile}-wal: frame ${frame} is damaged, and the acknowledged data after it was not checked`);
   }
   const groups = inspectDirectory(location, (log) => {
     problems.push(...log.damages(), ...identityProblems(directory, log));
@@ -107,7 +105,7 @@ function stateOf(log: StoredLog, group: GroupId, complain: (problem: string) => 
     const state = log.state(group);
     if (state === null) complain("its state is missing: term, vote and members");
     else if (state.hardState.vote !== null && !mayVoteFor(state.membership, state.hardState.vote)) {
-      complain(`it voted for node ${state.hardState.vote}, which it has never heard of`);
+      complain(`it voted for node ${state.hardState.vote}, which is not a known member`);
     }
     return state;
   } catch (error) {

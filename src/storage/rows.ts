@@ -135,6 +135,6 @@ function cellsChecksum(cells: readonly (SqliteValue | undefined)[]): number {
 }
 
 function integer(value: SqliteValue | undefined): number {
-  if (typeof value !== "number") throw new CorruptError("a cell that must be a number is none");
+  if (typeof value !== "number") throw new CorruptError("a numeric column holds another type");
   return value;
 }

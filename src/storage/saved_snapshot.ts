@@ -176,13 +176,13 @@ function encodeHead(facts: SavedFacts): Uint8Array {
 /** The facts, and how many bytes the head has. */
 function readHead(file: FileBytes): { readonly facts: SavedFacts; readonly bytes: number } {
   const fixed = new ByteReader(file.read({ position: 0, length: Math.min(fixedHeadBytes, file.size) }));
-  if (fixed.remaining < fixedHeadBytes || fixed.u32() !== magic) throw new CorruptError("it is no saved snapshot");
+  if (fixed.remaining < fixedHeadBytes || fixed.u32() !== magic) throw new CorruptError("it is not a proa backup");
   const found = fixed.u32();
-  if (found !== format) throw new CorruptError(`it has format ${found}, and this proa knows only ${format}`);
+  if (found !== format) throw new CorruptError(`it has format ${found}, but this proa supports only ${format}`);
   const length = fixed.u32();
   const bytes = fixedHeadBytes + length + 4;
   if (length > factsBytesMax) throw new CorruptError("head: length mismatch");
-  if (bytes + digestBytes > file.size) throw new CorruptError("it is cut off");
+  if (bytes + digestBytes > file.size) throw new CorruptError("it is truncated");
   const head = file.read({ position: 0, length: bytes });
   const checksum = new ByteReader(head.subarray(bytes - 4)).u32();
   if (checksum !== crc32(head.subarray(0, bytes - 4))) throw new CorruptError("head: checksum mismatch");

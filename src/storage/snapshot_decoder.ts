@@ -84,7 +84,7 @@ export class SnapshotDecoder implements SnapshotReader {
     if (length + endBytes > file.size) throw new CorruptError("truncated");
     const header = decodeHeader(file.read({ position: 0, length }));
     if (header.chunkBytes === 0) throw new CorruptError("chunks without bytes");
-    if (snapshotName(header.meta) !== this.name) throw new CorruptError(`it is that of ${snapshotName(header.meta)}`);
+    if (snapshotName(header.meta) !== this.name) throw new CorruptError(`it belongs to ${snapshotName(header.meta)}`);
     return header;
   }
 
@@ -93,7 +93,7 @@ export class SnapshotDecoder implements SnapshotReader {
     const end = decodeEnd(header, file.read({ position: file.size - endBytes, length: endBytes }));
     const size = header.bytes + end.chunkCount * chunkHeaderBytes + end.bytes + endBytes;
     const chunkCount = Math.ceil(end.bytes / header.chunkBytes);
-    if (end.chunkCount !== chunkCount || size !== file.size) throw new CorruptError("bytes are missing or too many");
+    if (end.chunkCount !== chunkCount || size !== file.size) throw new CorruptError("its size is wrong");
     return end;
   }
 

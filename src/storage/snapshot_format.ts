@@ -65,7 +65,7 @@ export function headerBytes(fixed: Uint8Array): number {
   const reader = new ByteReader(fixed);
   if (reader.u32() !== magic) throw new CorruptError("not a snapshot");
   const found = reader.u32();
-  if (found !== format) throw new CorruptError(`format ${found}, and this proa knows only ${format}`);
+  if (found !== format) throw new CorruptError(`format ${found}, but this proa supports only ${format}`);
   reader.skip(4);
   return fixedHeaderBytes + reader.u32() + 4;
 }

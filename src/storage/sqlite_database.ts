@@ -120,7 +120,7 @@ export function diskError(action: string, cause: unknown): unknown {
       });
     default:
       return new ProaError("DISK_FAILED", message, {
-        hint: "the node stopped before it promised anything that is not on disk; see to the disk or free space, then start it again",
+        hint: "repair the disk or free space, then restart the node; everything it acknowledged is on disk",
         cause,
       });
   }
@@ -128,8 +128,9 @@ export function diskError(action: string, cause: unknown): unknown {
 
 /** What to do about a log that lost bytes it had promised to keep. */
 const corruptHint =
-  "the log of this node cannot be trusted any more: keep the directory, and replace the node by one with a new id (proa cluster remove, then add). " +
-  "What is wrong: proa log verify DIR. Where no majority is left, save what can be read: proa snapshot save FILE --data DIR";
+  "the log of this node cannot be trusted any more: keep the directory, and replace the node by one with a new id " +
+  "(proa cluster remove, then add). For details: proa log verify DIR. If the quorum is lost, save what can be " +
+  "read: proa snapshot save FILE --data DIR";
 
 /** Sets each pragma and reads it back: SQLite ignores what it does not know or cannot do, without an error. */
 function configure(database: SqliteDatabase, directory: string): void {
@@ -187,7 +188,9 @@ function prepareTables(database: SqliteDatabase, directory: string): void {
   const found = isOurs ? formatOf(database) : undefined;
   if (found === String(format)) return;
   const reason =
-    found === undefined ? "was not written by proa" : `has format ${String(found)}, and this proa knows only ${format}`;
+    found === undefined
+      ? "was not written by proa"
+      : `has format ${String(found)}, but this proa supports only ${format}`;
   throw new ProaError("DATA_FOREIGN", `Cannot open ${directory}: ${databaseFile} ${reason}`, {
     hint: "start it with the version of proa that wrote it, or choose another directory",
   });

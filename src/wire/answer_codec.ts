@@ -179,7 +179,7 @@ export function readGetAnswer(reader: ByteReader): GetAnswer {
 /** Reads the answer to a range; keys and values are views. Throws as {@link readGetAnswer}. */
 export function readRangeAnswer(reader: ByteReader): RangeAnswer {
   const { status, revision, body } = answerBody(reader);
-  if (status !== statusOk) throw new CorruptError(`answer status ${status}, which a range does not know`);
+  if (status !== statusOk) throw new CorruptError(`unknown response status ${status} for a range`);
   const more = readFlag(body);
   const count = body.u32();
   const items: RangeItem[] = [];
@@ -194,7 +194,7 @@ export function readRangeAnswer(reader: ByteReader): RangeAnswer {
 /** Reads the answer to a history; values are views. Throws {@link CorruptError}. */
 export function readHistoryAnswer(reader: ByteReader): HistoryAnswer {
   const { status, revision, body } = answerBody(reader);
-  if (status !== statusOk) throw new CorruptError(`answer status ${status}, which a history does not know`);
+  if (status !== statusOk) throw new CorruptError(`unknown response status ${status} for a history`);
   const compactedRevision = body.u53();
   const more = readFlag(body);
   const count = body.u32();
@@ -217,22 +217,22 @@ export function answerBody(reader: ByteReader): { status: number; revision: numb
   const revision = body.u53();
   if (status === statusCompacted || status === statusFuture)
     throw unreadable({ revision, asked: body.u53(), compactedRevision: body.u53() });
-  if (status > statusNotFound) throw new CorruptError(`answer status ${status}, which is not known`);
+  if (status > statusNotFound) throw new CorruptError(`unknown response status ${status}`);
   return { status, revision, body };
 }
 
 function unreadable({ revision, asked, compactedRevision }: UnreadableRevision): ProaError {
   if (asked > revision) {
     return new ProaError("FUTURE_REVISION", `Cannot read at revision ${asked}: the store is at revision ${revision}`, {
-      hint: "leave the revision out to read what is newest",
+      hint: "omit the revision to read the current state",
       revision,
     });
   }
   return new ProaError(
     "COMPACTED",
-    `Cannot read at revision ${asked}: what was before ${compactedRevision} is compacted`,
+    `Cannot read at revision ${asked}: the history before ${compactedRevision} is compacted`,
     {
-      hint: `read at revision ${compactedRevision} or later; how much is kept: proa cluster set`,
+      hint: `read at revision ${compactedRevision} or later; proa cluster set shows the retention settings`,
       revision: compactedRevision,
     },
   );

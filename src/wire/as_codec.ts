@@ -42,6 +42,6 @@ export function decodeWithin(body: Uint8Array): { readonly rights: readonly Righ
   const reader = new ByteReader(body);
   const rights = Array.from({ length: reader.u16() }, () => readRight(reader));
   const command = new CommandCursor(reader.bytes(reader.remaining));
-  if (!command.next()) throw new CorruptError("rights without a command");
+  if (!command.next()) throw new CorruptError("permissions without a command");
   return { rights, command };
 }

@@ -87,7 +87,7 @@ export function writeChangesBody(writer: ByteWriter, query: Omit<ChangesQuery, "
 /** Reads the body of the query; bounds are views. Throws {@link CorruptError}. */
 export function decodeChangesBody(reader: ByteReader): ChangesQuery {
   const flags = reader.u8();
-  if ((flags & ~flagExtended) >> 1 > 2) throw new CorruptError(`flags ${flags}, which changes do not know`);
+  if ((flags & ~flagExtended) >> 1 > 2) throw new CorruptError(`unknown flags ${flags} for changes`);
   const from = { revision: reader.u53(), skip: reader.u32() };
   const start = reader.bytes(reader.u16());
   const end = reader.bytes(reader.u16());
@@ -177,7 +177,7 @@ export function readChangesAnswer(answer: Uint8Array): ChangesAnswer {
 
 function answerBody(answer: Uint8Array): ByteReader {
   const reader = new ByteReader(answer);
-  if (reader.u32() !== reader.remaining) throw new CorruptError("an answer that does not fill its length");
+  if (reader.u32() !== reader.remaining) throw new CorruptError("a response shorter than its declared length");
   return reader;
 }
 
@@ -185,7 +185,7 @@ function summaryOf(body: ByteReader): ChangesSummary {
   const status = body.u8();
   const revision = body.u53();
   if (status === statusCompacted) throw compacted({ asked: body.u53(), compactedRevision: body.u53() });
-  if (status !== statusOk) throw new CorruptError(`answer status ${status}, which changes do not know`);
+  if (status !== statusOk) throw new CorruptError(`unknown response status ${status} for changes`);
   return { revision, next: { revision: body.u53(), skip: body.u32() }, count: body.u32() };
 }
 
@@ -200,7 +200,8 @@ function readVersion(body: ByteReader): KeyState {
 function compacted({ asked, compactedRevision }: { asked: number; compactedRevision: number }): ProaError {
   const reason = `the changes up to revision ${compactedRevision} are compacted`;
   return new ProaError("COMPACTED", `Cannot watch from revision ${asked}: ${reason}`, {
-    hint: `read the keys as they are now, then watch from the revision behind that; ${compactedRevision + 1} is the oldest`,
+    hint:
+      "read the current keys, then watch from the next revision; the oldest available is " + `${compactedRevision + 1}`,
     revision: compactedRevision,
   });
 }

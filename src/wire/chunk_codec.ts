@@ -34,6 +34,6 @@ export function readChunk(
   if (membershipBytes > payloads.length) throw new CorruptError("a configuration longer than its frame");
   const membership = decodeMembership(payloads.subarray(0, membershipBytes));
   const chunk = payloads.subarray(membershipBytes);
-  if (chunk.length === 0 || offset + chunk.length > bytes) throw new CorruptError("a chunk that is not of its image");
+  if (chunk.length === 0 || offset + chunk.length > bytes) throw new CorruptError("a chunk outside its snapshot");
   return { session, snapshot, bytes, offset, membership, chunk };
 }

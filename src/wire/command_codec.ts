@@ -218,7 +218,7 @@ export class CommandCursor {
     const restLength = this.kind === "deleteRange" ? reader.u16() : this.kind === "put" ? bodyEnd - this.keyEnd : 0;
     this.restStart = reader.position;
     this.restEnd = this.restStart + restLength;
-    if (this.restEnd !== bodyEnd || restLength < 0) throw new CorruptError("a body that does not fill its length");
+    if (this.restEnd !== bodyEnd || restLength < 0) throw new CorruptError("a body shorter than its declared length");
     reader.skip(restLength);
     return true;
   }
@@ -296,10 +296,9 @@ export class CommandCursor {
     } else if (kind === kindDelete) {
       this.kind = flags === flagRange ? "deleteRange" : "delete";
       if (flags === flagIfRevision) this.ifRevision = this.reader.u53();
-      else if (flags !== flagRange && flags !== 0)
-        throw new CorruptError(`flags ${flags}, which a delete does not know`);
+      else if (flags !== flagRange && flags !== 0) throw new CorruptError(`unknown flags ${flags} for a delete`);
     } else {
-      throw new CorruptError(`kind ${kind}, which is not known`);
+      throw new CorruptError(`unknown kind ${kind}`);
     }
   }
 
@@ -307,13 +306,12 @@ export class CommandCursor {
     const condition = flags & (flagIfAbsent | flagIfRevision);
     const hanging = flags & (flagLease | flagTtl);
     const isKnown = condition !== (flagIfAbsent | flagIfRevision) && hanging !== (flagLease | flagTtl);
-    if (!isKnown || flags !== (condition | hanging))
-      throw new CorruptError(`flags ${flags}, which a put does not know`);
+    if (!isKnown || flags !== (condition | hanging)) throw new CorruptError(`unknown flags ${flags} for a put`);
     if (condition === flagIfAbsent) this.ifRevision = 0;
     else if (condition === flagIfRevision) this.ifRevision = this.reader.u53();
     if (hanging === 0) return;
     const number = this.reader.u53();
-    if (number === 0) throw new CorruptError("a put that hangs on lease 0");
+    if (number === 0) throw new CorruptError("a put attached to lease 0");
     if (hanging === flagLease) this.lease = number;
     else this.ttlMs = number;
   }
@@ -322,7 +320,7 @@ export class CommandCursor {
 function bodyKindOf(kind: number, flags: number): BodyKind {
   const known: Readonly<Record<number, BodyKind | undefined>> = bodyKinds;
   const name = known[kind];
-  if (name === undefined) throw new CorruptError(`kind ${kind}, which is not known`);
-  if (flags !== 0) throw new CorruptError(`flags ${flags}, which this kind of command does not know`);
+  if (name === undefined) throw new CorruptError(`unknown kind ${kind}`);
+  if (flags !== 0) throw new CorruptError(`unknown flags ${flags} for this kind of command`);
   return name;
 }

@@ -66,7 +66,7 @@ export function writeCountAnswer(writer: ByteWriter, { revision, count, next }: 
 /** Throws {@link CorruptError}, COMPACTED or FUTURE_REVISION. The next start is a view. */
 export function readCountAnswer(reader: ByteReader): CountAnswer {
   const { status, revision, body } = answerBody(reader);
-  if (status !== statusOk) throw new CorruptError(`answer status ${status}, which a count does not know`);
+  if (status !== statusOk) throw new CorruptError(`unknown response status ${status} for a count`);
   const count = body.u32();
   const more = body.u8() === 1;
   const next = body.bytes(body.remaining);

@@ -68,7 +68,7 @@ export function readEntries(bytes: EntryBytes, bounds: EntryBounds): ReadEntries
     if (unreadable !== null) continue; // nothing is taken that follows what is not
     const kind = kindOfNumber(row.kind);
     if (kind === null) {
-      unreadable = `an entry of kind ${row.kind}, and this proa knows only those up to ${lastKind}`;
+      unreadable = `an entry of kind ${row.kind}, but this proa supports only those up to ${lastKind}`;
       continue;
     }
     const entry = { index, term, kind, payload, checksum: row.checksum };

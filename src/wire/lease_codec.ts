@@ -128,7 +128,7 @@ function readCommand(reader: ByteReader): LeaseCommand {
       return { kind: "checkpoint", leases };
     }
     default:
-      throw new CorruptError(`operation ${operation} on a lease, which is not known`);
+      throw new CorruptError(`unknown operation ${operation} on a lease`);
   }
 }
 
@@ -144,7 +144,7 @@ function leaseCommandProblem(command: LeaseCommand): Refused | null {
 /** The same where a client sends it: what the leader alone decides is refused. */
 export function leaseProblem(command: LeaseCommand): Refused | null {
   if (command.kind !== "expire" && command.kind !== "checkpoint") return leaseCommandProblem(command);
-  return refused("INVALID_REQUEST", `Cannot ${command.kind} a lease: the leader does it, by its clock`);
+  return refused("INVALID_REQUEST", `Cannot ${command.kind} a lease: only the leader may issue this command`);
 }
 
 /** What is wrong with a time to live; null if nothing. */
@@ -191,18 +191,18 @@ export function leaseError(action: string, { status, body }: CommandResult): Pro
           : JSON.stringify(new TextDecoder().decode(body).slice(0, 100));
       return new ProaError(
         "FORBIDDEN",
-        `Cannot ${action}: its user lacks the right to write ${key}, which is attached to the lease`,
+        `Cannot ${action}: its user lacks permission to write ${key}, which is attached to the lease`,
         {
-          hint: "a lease that is not renewed ends by itself, with all its keys",
+          hint: "a lease that is not renewed expires, and its keys are deleted",
         },
       );
     }
     case "leaseExists":
       return new ProaError("LEASE_EXISTS", `Cannot ${action}: a lease with this id exists`, {
-        hint: "leave the id out, and the store chooses one that was never given before",
+        hint: "omit the id to get an unused one",
       });
     case "tooManyLeases":
-      return new ProaError("TOO_MANY_LEASES", `Cannot ${action}: there are ${leasesMax} leases, the limit`, {
+      return new ProaError("TOO_MANY_LEASES", `Cannot ${action}: the limit of ${leasesMax} leases is reached`, {
         hint: "let many keys share one lease; proa lease ls lists them",
       });
     default:
@@ -212,6 +212,6 @@ export function leaseError(action: string, { status, body }: CommandResult): Pro
 
 export function leaseNotFound(action: string, id: number): ProaError {
   return new ProaError("LEASE_NOT_FOUND", `Cannot ${action}: there is no lease ${id}`, {
-    hint: "it expired, was revoked, or never was: proa lease grant makes a new one",
+    hint: "it expired, was revoked, or never existed: proa lease grant creates a new one",
   });
 }

@@ -143,7 +143,7 @@ export function readLeaseAnswer(reader: ByteReader): LeaseAnswer {
   const status = reader.u8();
   const revision = reader.u53();
   if (status === statusNotFound) return ended({ revision, lease: null, keys: [], more: false }, reader, end);
-  if (status !== statusOk) throw new CorruptError(`answer status ${status}, which a lease does not know`);
+  if (status !== statusOk) throw new CorruptError(`unknown response status ${status} for a lease`);
   const lease = readView(reader);
   const more = readFlag(reader);
   const count = reader.u32();
@@ -156,7 +156,7 @@ export function readLeaseAnswer(reader: ByteReader): LeaseAnswer {
 export function readLeasesAnswer(reader: ByteReader): LeasesAnswer {
   const end = endOf(reader);
   const status = reader.u8();
-  if (status !== statusOk) throw new CorruptError(`answer status ${status}, which leases do not know`);
+  if (status !== statusOk) throw new CorruptError(`unknown response status ${status} for leases`);
   const head = { revision: reader.u53(), count: reader.u53(), more: readFlag(reader) };
   const length = reader.u32();
   const leases: LeaseView[] = [];
@@ -187,6 +187,6 @@ function endOf(reader: ByteReader): number {
 }
 
 function ended<Answer>(answer: Answer, reader: ByteReader, end: number): Answer {
-  if (reader.position !== end) throw new CorruptError("an answer that does not fill its length");
+  if (reader.position !== end) throw new CorruptError("a response shorter than its declared length");
   return answer;
 }

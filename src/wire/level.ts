@@ -41,6 +41,6 @@ export function decodeLevel(body: Uint8Array): number {
   const reader = new ByteReader(body);
   const level = reader.u53();
   if (reader.remaining > 0) throw new CorruptError("bytes behind the end");
-  if (level > levelKnown) throw new CorruptError(`level ${level}, and this proa knows only ${levelKnown}`);
+  if (level > levelKnown) throw new CorruptError(`level ${level}, but this proa supports only ${levelKnown}`);
   return level;
 }

@@ -58,7 +58,7 @@ export function decodeMembership(payload: Uint8Array): Membership {
   const found = reader.u8();
   if (found < 1 || found > version)
     throw new UnknownVersionError(
-      `a configuration of version ${found}, and this proa knows only those up to ${version}`,
+      `a configuration of version ${found}, but this proa supports only those up to ${version}`,
     );
   // Evaluated from top to bottom, so the lists stand in the order of `listsOf`.
   const membership = {
@@ -95,10 +95,10 @@ function membershipProblem(membership: Membership): string | null {
   const incoming = new Set(voters);
   const leaving = new Set(outgoing);
   if (learnersNext.some((id) => incoming.has(id) || !leaving.has(id)))
-    return "who is to learn next is not among those who leave";
+    return "a future learner is not an outgoing voter";
   if (retired.some((id) => members.has(id))) return "a retired id is a member";
-  if (serverIds.some((id) => !members.has(id))) return "an address of a stranger";
-  if (boundIds.some((id) => !members.has(id))) return "a directory of a stranger";
+  if (serverIds.some((id) => !members.has(id))) return "an address of a non-member";
+  if (boundIds.some((id) => !members.has(id))) return "a directory of a non-member";
   if (!directories.every(({ directory }) => Number.isSafeInteger(directory) && directory > 0))
     return "a directory without a number";
   if (servers.some(({ replicate, service }) => isTooLong(replicate) || isTooLong(service)))

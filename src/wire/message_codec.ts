@@ -108,7 +108,7 @@ function ownFieldsOf(message: Message): readonly Field[] {
  * {@link UnknownVersionError} on what a newer program may say (rule X4).
  */
 export function messageOf(kind: number, route: Route, fields: FieldReader, entries: EntryBytes): Message {
-  if (kind > lastKind) throw new UnknownVersionError("a kind of message that only a newer proa knows");
+  if (kind > lastKind) throw new UnknownVersionError("a message type that requires a newer proa");
   const isAppend = kind === numbers.AppendEntries;
   if (!isAppend && entries.table.length > 0) throw new CorruptError("entries in a message that has none");
   if (
@@ -227,7 +227,7 @@ function fieldsOfRest({ rests = false }: { readonly rests?: boolean }): readonly
 
 function readRest(fields: FieldReader): { readonly rests?: true } {
   if (!fields.hasMore) return {};
-  if (!fields.flag()) throw new CorruptError("a flag that is left out where it is not set");
+  if (!fields.flag()) throw new CorruptError("a flag that must be omitted when false");
   return { rests: true };
 }
 

@@ -96,14 +96,14 @@ export function onceProblem(status: string): ProaError | null {
     case "requestExpired":
       return new ProaError("REQUEST_EXPIRED", "Cannot tell whether it took effect before: its request id is too old", {
         applied: "unknown",
-        hint: "see what the key holds now, and decide again, with a new id",
+        hint: "read the key, then retry with a new id if needed",
       });
     case "requestUnborn":
       return new ProaError(
         "INVALID_REQUEST",
-        "Cannot take the request id: it begins with an index that is not applied yet",
+        "Cannot use the request id: it begins with an index that is not applied yet",
         {
-          hint: "begin it with the X-Proa-Applied of any answer of this cluster",
+          hint: "begin it with the X-Proa-Applied of any response from this cluster",
         },
       );
     default:

@@ -92,21 +92,27 @@ function commandProblem(cursor: CommandCursor, limits: CommandLimits): Refused |
       return needsLevel ? levelMissing : leaseProblem(command);
     }
     case "compact":
-      return refused("INVALID_REQUEST", "Cannot compact: the leader does it, by the settings of the history");
+      return refused("INVALID_REQUEST", "Cannot compact: only the leader may issue this command");
     case "rules":
       if ((limits.level ?? 0) >= levelOf.users) return limits.checkRules?.(cursor.body()) ?? null;
-      return refused("INVALID_REQUEST", "Cannot change users and roles: POST /v1/level comes first");
+      return refused(
+        "INVALID_REQUEST",
+        "Cannot change users and roles: raise the feature level first with POST /v1/level",
+      );
     case "space":
       if ((limits.level ?? 0) >= levelOf.spaces) return null;
-      return refused("INVALID_REQUEST", "Cannot change spaces: POST /v1/level comes first, for the space default");
+      return refused(
+        "INVALID_REQUEST",
+        "Cannot change spaces: raise the default space's feature level first with POST /v1/level",
+      );
     case "records":
       if ((limits.level ?? 0) >= levelOf.records) return null;
       return refused("INVALID_REQUEST", "Cannot change cluster records: the cluster has not agreed on feature level 4");
     case "as":
     case "within":
-      return refused("INVALID_REQUEST", "Cannot act as a user: the leader says who asks");
+      return refused("INVALID_REQUEST", "Cannot act as a user: only the leader may attach a user to a command");
     case "level":
-      return refused("INVALID_REQUEST", "Cannot agree on a level: the leader does it, once every member knows it");
+      return refused("INVALID_REQUEST", "Cannot set the feature level: only the leader may issue this command");
     default:
       return unreachable(cursor.kind);
   }
@@ -115,7 +121,7 @@ function commandProblem(cursor: CommandCursor, limits: CommandLimits): Refused |
 function txnBodyProblem(body: Uint8Array, limits: CommandLimits): Refused | null {
   const txn = decodeTxn(body);
   if (limits.comparesRanges !== true && comparesRanges(txn))
-    return refused("UPGRADE_NEEDED", "Cannot compare ranges: the cluster has not agreed on that yet");
+    return refused("UPGRADE_NEEDED", "Cannot compare ranges: the cluster has not agreed on the required feature level");
   const problem = txnProblem(txn, (operation) => commandProblem(operation, limits), limits.txnOperationsMax);
   if (problem !== null || limits.etcdCommands === true || limits.txnOperationsMax === undefined) return problem;
   return txnProblem(txn, () => null) === null ? null : levelMissing; // Older builds know only the default limit.
@@ -134,7 +140,7 @@ function onceBatchProblem(commands: Uint8Array, limits: CommandLimits): Refused 
 export function payloadCursor(payload: Uint8Array): CommandCursor {
   const version = payload[0];
   if (version !== payloadVersion && version !== stampedPayloadVersion)
-    throw new CorruptError(`payload version ${version}, which is not known`);
+    throw new CorruptError(`unknown payload version ${version}`);
   const stamp = payloadStamp(payload);
   const commands = payload.subarray(payloadHeaderBytes(stamp));
   const check = new CommandCursor(commands);

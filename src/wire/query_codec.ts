@@ -208,7 +208,7 @@ export function decodeQuery(query: Uint8Array): Query {
         key: reader.bytes(reader.remaining),
       };
     case kindSettings:
-      if (body.length > 0) throw new CorruptError("a question for settings that says more");
+      if (body.length > 0) throw new CorruptError("a settings query with trailing bytes");
       return { kind: "settings" };
     case kindLease:
       return decodeLeaseBody(reader);
@@ -221,13 +221,13 @@ export function decodeQuery(query: Uint8Array): Query {
     case kindCount:
       return decodeCountBody(reader);
     default:
-      throw new CorruptError(`kind ${kind}, which is not known`);
+      throw new CorruptError(`unknown kind ${kind}`);
   }
 }
 
 function decodeRange(reader: ByteReader): RangeQuery {
   const flags = reader.u8();
-  if (flags > (flagKeysOnly | flagRevision)) throw new CorruptError(`flags ${flags}, which a range does not know`);
+  if (flags > (flagKeysOnly | flagRevision)) throw new CorruptError(`unknown flags ${flags} for a range`);
   const revision = (flags & flagRevision) === 0 ? null : reader.u53();
   const limit = reader.u32();
   const start = reader.bytes(reader.u16());

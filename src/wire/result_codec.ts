@@ -71,7 +71,7 @@ export function writeResult(writer: ByteWriter, result: CommandResult): void {
 export function readResult(reader: ByteReader): CommandResult {
   const first = reader.u8();
   const status = statuses[first & ~flagBody];
-  if (status === undefined) throw new CorruptError(`result status ${first & ~flagBody}, which is not known`);
+  if (status === undefined) throw new CorruptError(`unknown result status ${first & ~flagBody}`);
   const result = { status, revision: reader.u53(), modRevision: reader.u53(), changed: reader.u32() };
   return (first & flagBody) === 0 ? result : { ...result, body: reader.bytes(reader.u32()) };
 }

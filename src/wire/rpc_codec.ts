@@ -186,7 +186,7 @@ export function decodeError(body: Uint8Array): ProaError {
 
 function readVersion(reader: ByteReader): void {
   const version = reader.u8();
-  if (version !== rpcVersion) throw new CorruptError(`version ${version}, which is not known`);
+  if (version !== rpcVersion) throw new CorruptError(`unknown version ${version}`);
 }
 
 function parseJson(body: Uint8Array): unknown {

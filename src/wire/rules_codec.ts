@@ -115,7 +115,7 @@ function readChangeOfRules(reader: ByteReader): RulesChange {
     case operations.forbid:
       return { kind: operation === operations.allow ? "allow" : "forbid", name, right: readRight(reader) };
     default:
-      throw new CorruptError(`operation ${operation} on rules, which is not known`);
+      throw new CorruptError(`unknown access policy operation ${operation}`);
   }
 }
 
@@ -129,7 +129,7 @@ export function writeRight(writer: ByteWriter, { access, space, start, end }: Ri
 /** Throws {@link CorruptError}. */
 export function readRight(reader: ByteReader): Right {
   const access = accesses[reader.u8()];
-  if (access === null || access === undefined) throw new CorruptError("a right that allows nothing known");
+  if (access === null || access === undefined) throw new CorruptError("an unknown permission type");
   const space = readName(reader);
   const start = readShort(reader);
   const end = readShort(reader);

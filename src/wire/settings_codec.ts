@@ -73,7 +73,7 @@ export function decodeSettings(bytes: Uint8Array): Partial<Settings> {
   while (reader.remaining > 0) {
     const number = reader.u8();
     const name = settingNames[number - 1];
-    if (name === undefined) throw new CorruptError(`setting ${number}, which is not known`);
+    if (name === undefined) throw new CorruptError(`unknown setting ${number}`);
     if (settings[name] !== undefined) throw new CorruptError(`setting ${name} twice`);
     settings[name] = reader.u53();
   }

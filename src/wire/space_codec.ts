@@ -76,7 +76,7 @@ function readSpaceChange(reader: ByteReader): SpaceChange {
     case operations.change: {
       const id = reader.u32();
       const parts = reader.u8();
-      if (parts > (partVoters | partQuota)) throw new CorruptError(`parts ${parts} of a space, which are not known`);
+      if (parts > (partVoters | partQuota)) throw new CorruptError(`unknown space fields ${parts}`);
       return {
         kind: "change",
         id,
@@ -87,7 +87,7 @@ function readSpaceChange(reader: ByteReader): SpaceChange {
     case operations.remove:
       return { kind: "remove", id: reader.u32() };
     default:
-      throw new CorruptError(`operation ${operation} on spaces, which is not known`);
+      throw new CorruptError(`unknown operation ${operation} on spaces`);
   }
 }
 
@@ -101,9 +101,9 @@ export function writeSpace(writer: ByteWriter, { name, founders, voters, quotaBy
 /** Throws {@link CorruptError}. */
 export function readSpace(reader: ByteReader): NewSpace {
   const name = readName(reader);
-  if (!isSpaceName(name)) throw new CorruptError("a space whose name is none");
+  if (!isSpaceName(name)) throw new CorruptError("an invalid space name");
   const founders = readIds(reader);
-  if (founders.length === 0) throw new CorruptError("a space that no node founds");
+  if (founders.length === 0) throw new CorruptError("a space without initial voters");
   return { name, founders, voters: readVoters(reader), quotaBytes: reader.u53() };
 }
 

@@ -48,7 +48,7 @@ test("a connection that breaks after the write was sent leaves it unknown, and i
       expect(answer.status).toBe(504);
       const { message } = await errorOf(answer);
       expect(message).toMatch(
-        /^Cannot confirm the write: the leader, node \d, was asked and did not answer \(the connection was closed: broken\)$/,
+        /^Cannot confirm the write: the leader, node \d, did not respond to the forwarded request \(the connection was closed: broken\)$/,
       );
       expect(stub.requests.length).toBe(1);
     },

@@ -40,7 +40,9 @@ test("a refusal never claims more than that nothing was applied", () => {
       expect(error.message).toMatch(/^Cannot (write|read|transfer leadership|change the members): [^.]+[^.]$/);
     }
   }
-  expect(refusalError("write", { reason: "notLeader", leader: 2 }, node).hint).toBe("ask node 2, which leads");
+  expect(refusalError("write", { reason: "notLeader", leader: 2 }, node).hint).toBe(
+    "send the request to the leader, node 2",
+  );
   expect(refusalError("write", { reason: "removed", leader: null }, node).hint).toBe(
     "ask 127.0.0.1:5002,127.0.0.1:5003",
   );

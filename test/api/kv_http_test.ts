@@ -135,7 +135,7 @@ test("a literal slash belongs to the key, and a folded path never becomes a rang
     expect(empty.status).toBe(400);
     expectFields(await errorOf(empty), {
       code: "INVALID_REQUEST",
-      hint: "the segments . and .. do not survive in a path: use /v1/kv?key=",
+      hint: "the segments . and .. are removed by URL normalization: use /v1/kv?key=",
     });
   }));
 
@@ -276,9 +276,9 @@ test("wrong requests are refused by name", () =>
       ["/v1/kv?limit=0", 'the query parameter limit is "0", not an integer from 1 to 4294967295'],
       ["/v1/kv?limit=1&limit=2", "the query parameter limit is given twice"],
       ["/v1/kv?keys_only", 'the query parameter keys_only is "", not true or false'],
-      ["/v1/kv?prefix=a&end=b", "prefix excludes start and end"],
+      ["/v1/kv?prefix=a&end=b", "prefix cannot be combined with start and end"],
       ["/v1/kv?start=a&end=", "the end is empty"],
-      ["/v1/kv?key=a&limit=2", "key and limit exclude each other"],
+      ["/v1/kv?key=a&limit=2", "key and limit are mutually exclusive"],
       ["/v1/kv?key=", "the key is empty"],
       ["/v1/kv/%zz", "the key has a % without two hexadecimal digits"],
       ["/v1/kv?prefix=%f", "the query parameter prefix has a % without two hexadecimal digits"],

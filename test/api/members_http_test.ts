@@ -27,7 +27,7 @@ async function done(node: ClusterNode, body: unknown): Promise<unknown> {
   for (;;) {
     const response = await post(node, body);
     const answer = await response.text();
-    if (response.status !== 503 && !answer.includes("not answer, and without")) return JSON.parse(answer);
+    if (response.status !== 503 && !answer.includes("not respond, and without")) return JSON.parse(answer);
   }
 }
 
@@ -114,7 +114,7 @@ test("what cannot be done is refused with a reason and a hint, with --plan and w
       expect(await refused({ add: { ...cluster.serverOf(gone.id), id: gone.id } })).toEqual([
         409,
         "MEMBERSHIP_REFUSED",
-        `${cannot}node ${gone.id} has left for good`,
+        `${cannot}node ${gone.id} has left permanently`,
       ]);
       expect(await refused({ add: { ...address, id: 7 } })).toEqual([
         409,
@@ -132,7 +132,7 @@ test("what cannot be done is refused with a reason and a hint, with --plan and w
       expect(await refused({ promote: stays.id })).toEqual([
         409,
         "MEMBERSHIP_REFUSED",
-        `${cannot}they are already as requested`,
+        `${cannot}the membership is already as requested`,
       ]);
     }
   }));
@@ -150,7 +150,7 @@ test("a change that would leave no majority of those that answer is refused", ()
       expect(await refusal(leader, { remove: stays.id, plan })).toEqual([
         409,
         "MEMBERSHIP_REFUSED",
-        `Cannot change the members: node ${silent.id} does not answer, and without it there would be no majority`,
+        `Cannot change the members: node ${silent.id} does not respond, and without it there would be no majority`,
       ]);
     }
     expectFields(await shown(leader), { voters: [1, 2, 3] });
@@ -247,7 +247,7 @@ test("M11 a removed node says so to every client, at once, and where the others 
     const ready = await fetch(`${gone.url}/readyz`);
     expect(await ready.json()).toEqual({
       ok: false,
-      reasons: ["this node has left the cluster for good"],
+      reasons: ["this node has left the cluster permanently"],
       elsewhere: others,
     });
     expect((await fetch(`${key}?consistency=stale`)).status).toBe(404); // what it had applied it may still show

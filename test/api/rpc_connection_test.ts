@@ -144,9 +144,9 @@ test("a node that stays silent past the time it was given is left", () =>
       const other = ask(connection, request(60_000, Uint8Array.of(1)));
       expect(await ask(connection, request(50, Uint8Array.of(1)))).toEqual({
         kind: "lost",
-        reason: "no answer in time",
+        reason: "no response in time",
       });
-      expect(await other).toEqual({ kind: "lost", reason: "no answer in time" });
+      expect(await other).toEqual({ kind: "lost", reason: "no response in time" });
       expect((await ask(connection, request(5000, Uint8Array.of(2)))).kind).toBe("done");
       expect(server.opened).toBe(2);
     },
@@ -178,7 +178,7 @@ test("a connection to a server of another protocol is closed", () =>
       socket.send(Uint8Array.of(9, 9, 9));
     },
     async (_server, connection) => {
-      expect(await ask(connection)).toEqual({ kind: "lost", reason: "the node sent version 9, which is not known" });
+      expect(await ask(connection)).toEqual({ kind: "lost", reason: "the node sent unknown version 9" });
     },
   ));
 

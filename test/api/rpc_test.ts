@@ -164,13 +164,13 @@ test("a request that breaks a rule is invalid, and the connection goes on", () =
         "invalid",
         "INVALID_REQUEST",
         "no",
-        "Cannot read: the request announces 2 and holds 1",
+        "Cannot read: the request declares 2 but holds 1",
       ]);
       expect((await bad({ ...gets(["k"]), body: new Uint8Array(0) }))[3]).toBe(
         "Cannot read: the request holds no query",
       );
       expect((await bad({ ...puts(["k"]), body: Uint8Array.of(9, 0, 0, 0, 0, 0) }))[3]).toBe(
-        "Cannot read command 1 of the request: kind 9, which is not known",
+        "Cannot read command 1 of the request: unknown kind 9",
       );
       expect((await bad(puts(["k"], "v".repeat(1024 * 1024 + 1)))).slice(0, 3)).toEqual(["invalid", "TOO_LARGE", "no"]);
       const many = gets(Array.from({ length: 1025 }, () => "k"));
@@ -259,7 +259,7 @@ test("a broken frame is answered where its id can be read, and ends the connecti
     await until(() => received.length === 1);
     const { status, requestId, body } = decodeResponse(received[0] ?? new Uint8Array(0));
     expect([status, requestId]).toEqual(["invalid", 7]);
-    expect(new TextDecoder().decode(body)).toContain("Cannot read the frame: version 9, which is not known");
+    expect(new TextDecoder().decode(body)).toContain("Cannot read the frame: unknown version 9");
     socket.send(Uint8Array.of(1, 2, 3));
     expect(await closed).toBe(1007);
     expect(cluster.one.service.counters.framesCorrupt).toBe(2);
@@ -358,7 +358,7 @@ test("every node reports its status at once, with or without a leader, and refus
       expect(parseNodeReport(told.response.body)?.leader).toBe(id);
       for (const wrong of [{ count: 1 }, { body: new Uint8Array(1) }]) {
         const refused = refusal(await ask(connection, { ...question, body: new Uint8Array(), ...wrong }));
-        expect(refused).toEqual(["invalid", "INVALID_REQUEST", "no", "Cannot tell the status: the request has a body"]);
+        expect(refused).toEqual(["invalid", "INVALID_REQUEST", "no", "Cannot get the status: the request has a body"]);
       }
     });
   }));

@@ -40,7 +40,7 @@ test("an unknown name is answered with the nearest, or with all", () => {
   };
   expect(hintFor("consistancy=stale", ["limit", "consistency"])).toBe("did you mean consistency?");
   expect(hintFor("wait=1", ["limit", "consistency"])).toBe("this request takes limit, consistency");
-  expect(hintFor("wait=1", [])).toBe("this request takes none");
+  expect(hintFor("wait=1", [])).toBe("this request takes no parameters");
   expect(hintFor(`${"x".repeat(100_000)}=1`, ["limit"])).toBe("this request takes limit");
 });
 

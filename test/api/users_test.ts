@@ -22,7 +22,7 @@ describe("a cluster with users", () => {
         const refused = await ask(`PUT ${key("app/a")}`, "reader", "2");
         expect([refused.status, errorIn(refused.answer)]).toMatchObject([
           403,
-          { code: "FORBIDDEN", message: "Cannot write app/a: user reader lacks the right to write it", exit: 8 },
+          { code: "FORBIDDEN", message: "Cannot write app/a: user reader lacks permission to write it", exit: 8 },
         ]);
         expect((await ask(`PUT ${key("b")}`, "writer", "1")).status).toBe(403);
         expect((await ask(`GET /v1/kv?prefix=app/`, "reader")).status).toBe(200);
@@ -75,7 +75,7 @@ describe("a cluster with users", () => {
     await withCluster(1, async (cluster) => {
       const { url } = await cluster.leader();
       const early = await send(url, "POST /v1/auth", { body: { enabled: true } });
-      expect(errorIn(early.answer).message).toBe("Cannot enable users: there is none with the role root");
+      expect(errorIn(early.answer).message).toBe("Cannot enable authentication: no user has the role root");
       await enableUsers(cluster);
       const headers = basic("root");
       for (const [call, body] of [
@@ -85,7 +85,7 @@ describe("a cluster with users", () => {
         const { status, answer } = await send(url, call, { headers, body });
         expect([status, errorIn(answer).message]).toEqual([
           400,
-          "Cannot change the rules: no user with the role root would be left",
+          "Cannot change users and roles: no user with the role root would be left",
         ]);
       }
       expect((await send(url, "POST /v1/auth", { headers: basic("writer"), body: { enabled: false } })).status).toBe(

@@ -313,7 +313,7 @@ test("over HTTP a watch is a stream of events, from any node, and continues afte
       const head = await fetch(`${url}/v1/watch`, { method: "HEAD" });
       expect([head.status, head.headers.get("content-type")]).toEqual([200, "text/event-stream"]);
       for (const [query, message] of [
-        ["key=a&prefix=b", "Cannot watch: key, prefix, and start with end exclude each other"],
+        ["key=a&prefix=b", "Cannot watch: key, prefix, and start with end are mutually exclusive"],
         ["from=x", 'Cannot watch: the query parameter from is "x", not a revision'],
         ["only=get", 'Cannot read the request: the query parameter only is "get", not put or delete'],
         ["key=", "Cannot watch: the key is empty"],

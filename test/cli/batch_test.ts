@@ -94,8 +94,8 @@ describe("proa kv batch", () => {
         "ok rev=2",
         expect.stringContaining("is a Windows path, whose backslashes would be escapes") as string,
         expect.stringContaining('the key "two words" has quotes around it') as string,
-        expect.stringContaining("the value is quoted as spreadsheets do it") as string,
-        expect.stringContaining("key has half a surrogate pair") as string,
+        expect.stringContaining("the value has CSV-style quoting") as string,
+        expect.stringContaining("key has an unpaired surrogate") as string,
         "ok rev=3",
         "Köln",
         expect.stringContaining("it nests lists and objects more than 1000 deep") as string,
@@ -135,7 +135,9 @@ describe("proa kv batch", () => {
     withNode(async (batch, spy) => {
       const stopped = await batch("put\ta\t1\nget\tnone\nput\ta\t2\n", "--stop-on-error");
       expect([stopped.status, stopped.stdout.split("\n").length]).toEqual([5, 3]);
-      expect(stopped.stderr).toContain("Cannot run 1 of 2 lines, and nothing after it was run; line 2: Cannot get");
+      expect(stopped.stderr).toContain(
+        "Cannot run 1 of 2 lines, and the remaining lines were skipped; line 2: Cannot get",
+      );
       expect(spy.writes).toEqual([1]);
     }));
 

@@ -231,7 +231,7 @@ describe("short forms, and words of other programs", () => {
     ["kv get -recurse a", "kv get --prefix a"],
   ] as const) {
     test(`${line} leads to ${meant}`, () => {
-      expect(hintOf(line)).toBe(`here it is called: proa ${meant}`);
+      expect(hintOf(line)).toBe(`the equivalent command is: proa ${meant}`);
     });
   }
 });

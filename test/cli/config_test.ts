@@ -66,7 +66,8 @@ level = "loud"
           {
             line: 7,
             key: "data",
-            message: "expected a path; it has a tab or line end in it: write backslashes between single quotes",
+            message:
+              "expected a path; it contains a tab or a newline: put single quotes around a path with backslashes",
           },
           { line: 11, key: "timing.election_timeout", message: "expected a string, in quotes" },
           { line: 12, key: "timing.heartbet", message: "unknown key; did you mean timing.heartbeat?" },
@@ -87,8 +88,8 @@ level = "loud"
     ["[tming]\n", 1, /did you mean timing\?/],
     ["constructor = 1\n", 1, /./],
     ["data = ''\n", 1, /it is empty/],
-    ["data = '/srv/$NODE/data'\n", 1, /\$NODE is not replaced here/],
-    ['data = "C:\\new"\n', 1, /a tab or line end in it/],
+    ["data = '/srv/$NODE/data'\n", 1, /\$NODE is not expanded here/],
+    ['data = "C:\\new"\n', 1, /a tab or a newline/],
   ];
   for (const [text, line, mistake] of wrong) {
     test(`is refused: ${JSON.stringify(text)}`, () =>

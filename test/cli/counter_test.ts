@@ -38,9 +38,9 @@ test("a counter keeps its lease, and what is no number is left alone", () =>
     expect((await client.get("t"))?.lease).toBe(lease);
     for (const [value, says] of [
       ["9223372036854775807", "9223372036854775808 has more than 64 bits"],
-      ["5\n", 'its value is no integer: "5\\x0a"'],
-      ["", 'its value is no integer: ""'],
-      ["007", 'its value is no integer: "007"'],
+      ["5\n", 'its value is not an integer: "5\\x0a"'],
+      ["", 'its value is not an integer: ""'],
+      ["007", 'its value is not an integer: "007"'],
     ] as const) {
       await client.put("t", value);
       const refused = await kv("incr", "t");

@@ -28,11 +28,11 @@ test("an endpoint is taken as it is copied", () => {
 
 test("what is none is refused with its reason", () => {
   for (const [typed, reason] of [
-    ["tcp://127.0.0.1:4001", "not by tcp://"],
-    ["localhost", "localhost names no port"],
-    ["http://localhost/", "localhost names no port"],
-    ["127.0.0.1:5001/api/status", "no path"],
-    ["me@localhost:5001", "no user"],
+    ["tcp://127.0.0.1:4001", "not tcp://"],
+    ["localhost", "localhost has no port"],
+    ["http://localhost/", "localhost has no port"],
+    ["127.0.0.1:5001/api/status", "cannot have a path"],
+    ["me@localhost:5001", "or a user"],
     ["fe80::1:5001", "needs brackets before its port: [fe80::1]:5001"],
     ["::1", "needs brackets before its port: [::1]:5001"],
     ["5001", "write 127.0.0.1:5001"],
@@ -65,17 +65,17 @@ test("a replicate port is recognised by the service port beside it", async () =>
   });
   await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
   const { port } = server.address() as AddressInfo;
-  const failure = (asked: number, code: ErrorCode = "UNREACHABLE", reason = "no endpoint answers"): ProaError =>
+  const failure = (asked: number, code: ErrorCode = "UNREACHABLE", reason = "no endpoint responds"): ProaError =>
     new ProaError(code, `Cannot get a: ${reason}`, {
       tried: [`127.0.0.1:${asked}: connection lost`],
     });
   const explained = await explainedByPorts(failure(port - 1000));
   expect(explained).toMatchObject({
     code: "UNREACHABLE",
-    message: `Cannot get a: 127.0.0.1:${port - 1000} is the replicate port of node 2, on which only nodes talk`,
-    hint: `name the service port: --endpoints 127.0.0.1:${port}`,
+    message: `Cannot get a: 127.0.0.1:${port - 1000} is the replicate port of node 2, which is for peer traffic only`,
+    hint: `use the service port: --endpoints 127.0.0.1:${port}`,
   });
-  const late = await explainedByPorts(failure(port - 1000, "READ_TIMEOUT", "the time for it is over"));
+  const late = await explainedByPorts(failure(port - 1000, "READ_TIMEOUT", "timed out"));
   expect(late).toMatchObject({ message: (explained as ProaError).message });
   server.closeAllConnections();
   await new Promise((resolve) => server.close(resolve));

@@ -18,7 +18,7 @@ test("the demo keeps its state where the XDG specification says", () => {
 test("endpoints of a forgotten variable are said to be its own, unless the flag names others", async () => {
   const endpoint = await desertedEndpoint();
   const env = { PROA_ENDPOINTS: endpoint };
-  const hint = `hint: PROA_ENDPOINTS=${endpoint} names them: start these nodes, or run: unset PROA_ENDPOINTS\n`;
+  const hint = `hint: the endpoints come from PROA_ENDPOINTS=${endpoint}: start these nodes, or run: unset PROA_ENDPOINTS\n`;
   for (const line of ["get a", "cluster status"]) expect((await proa(line.split(" "), { env })).stderr).toEndWith(hint);
   expect((await proa(["get", "a", "-e", endpoint], { env })).stderr).toContain("hint: start a cluster with proa demo");
 });

@@ -53,7 +53,7 @@ test("what was exported is imported as it was, whatever its bytes, as of one rev
       expect(jsonObject(skipped.stdout)).toEqual({ imported: 0, skipped: 1, revision: 5 });
       expect((await other(["import"], '{"key":"p","value":"q"}\n')).stdout).toBe("imported 1 keys rev=6\n");
       const leased = await other(["import"], '{"key":"p","value":"q","lease":7}\n');
-      const note = "1 keys were attached to a lease, and are attached to none here\n";
+      const note = "1 keys had a lease, and were imported without it\n";
       expect(leased).toEqual({ status: 0, stdout: "imported 1 keys rev=7\n", stderr: note });
     });
   }));
@@ -63,11 +63,14 @@ test("an export that is cut off, or a line that is none, is refused", () =>
     const header = '{"format":"proa-export","version":1,"revision":2,"prefix":""}\n';
     const key = '{"key":"a","value":"1"}\n';
     for (const [input, message] of [
-      [header + key, "Cannot import all: the export is cut off, its last line is missing"],
-      [`${header}${key}{"end":true,"keys":2}\n`, "Cannot import all: the export announces 2 keys and holds others"],
+      [header + key, "Cannot finish the import: the export is truncated: its last line is missing"],
+      [
+        `${header}${key}{"end":true,"keys":2}\n`,
+        "Cannot finish the import: the export declares 2 keys but holds a different number",
+      ],
       [`${header}{"end":true,"keys":0}\n${key}`, "Cannot import line 3: it follows the end of the export"],
       ['{"format":"other"}\n', "Cannot import line 1: it is another format"],
-      [`${key}nonsense\n`, "Cannot import line 2: it is no JSON object"],
+      [`${key}nonsense\n`, "Cannot import line 2: it is not a JSON object"],
       ['{"key":"a"}\n', "Cannot import line 1: it has neither value nor value_b64"],
     ] as const) {
       const refused = await kv(["import"], input);

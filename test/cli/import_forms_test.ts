@@ -109,31 +109,31 @@ test("cells are text, and quotes hold separators, quotes, blanks and line ends",
   const values = ['a=x; "y"\nz ', 'b=5" wide', 'c={"a":"b"}', "d==1+1", "e=", "f=007"];
   expect(await read(content)).toEqual(["csv", ...values]);
   expect(await refusal('key;value\na;1\nb;"2" x\n')).toContain("line 3: text follows the quote that closes a field");
-  expect(await refusal('key;value\na;"1\n')).toContain("a quote before it is not closed");
-  expect(await refusal("key,value\na,12,5\n")).toContain('line 2: "5" stands in no column of the header');
+  expect(await refusal('key;value\na;"1\n')).toContain("a quote is not closed at the end");
+  expect(await refusal("key,value\na,12,5\n")).toContain('line 2: "5" has no column in the header');
 });
 
 test("what is not known is refused by its name", async () => {
   for (const [content, from, reason] of [
     ['{"key":"a","value":"1","colour":"red"}', null, 'line 1: there is no field "colour"'],
     ["key;value;if_absnt\na;1;red", null, 'line 1: there is no column "if_absnt"'],
-    ["key;key;value\na;b;1", null, "line 1: the column key is there twice"],
+    ["key;key;value\na;b;1", null, "line 1: the column key appears twice"],
     ["key;value\na;1\nKey;Value\nb;2", null, "line 3: it repeats the header"],
     ['{"key":"a",\n"value":"1",}', null, "line 1: it is not JSON: "],
-    ["name;wert\na;1", null, "it is no JSON object, no header of a table and no NAME=VALUE"],
+    ["name;wert\na;1", null, "it is not a JSON object, a table header or NAME=VALUE"],
     ["name;wert\na;1", "csv", "no column of its first lines is called key"],
     ["put\ta\t1", null, "proa kv batch runs such lines"],
     ['{"op":"del","key":"a"}', null, 'its op is "del", and only puts are imported'],
-    ['{"key":"caf\\udce9","value":"1"}', null, "line 1: key has half a surrogate pair"],
+    ['{"key":"caf\\udce9","value":"1"}', null, "line 1: key has an unpaired surrogate"],
     ['{"key":"a","value":"1","ttl":"soon"}', null, 'ttl is "soon", not a duration'],
-    ['\n\n{"key":"a","value":"1"', null, "line 3: the file ends before the JSON that begins there"],
+    ['\n\n{"key":"a","value":"1"', null, "line 3: the file ends in the middle of a JSON value"],
     ['{"key":"Köln","value":"1"}', "etcd", "its key is not base64"],
     [
       '{"create_revision":2,"key":"dGVzdA==","lease":7,"mod_revision":2,"value":"dGVzdA==","version":1}',
       null,
-      "say which with --from proa or --from etcd",
+      "select the format with --from proa or --from etcd",
     ],
-    ["[".repeat(50_000), null, "the file ends before the JSON"],
+    ["[".repeat(50_000), null, "the file ends in the middle of a JSON"],
     [`[${"[".repeat(50_000)}${"]".repeat(50_000)}]`, null, "it nests lists and objects more than 1000 deep"],
   ] as const) {
     expect([content.slice(0, 80), await refusal(content, from)]).toEqual([

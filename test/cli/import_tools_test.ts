@@ -56,13 +56,13 @@ test("what could be lost or taken for a key without a word is refused", async ()
   for (const [content, reason] of [
     ['{"a":"1",\n"b":"2", "a" : "3"}', 'line 1: it has the name "a" twice'],
     ['{"a":{"x":[{"y":1,"y":2}]}}', 'the name "y" twice'],
-    ["key;value\na;1\n\nTotal;1\n", 'line 4: "Total" may be the sum of a column (take the row out'],
+    ["key;value\na;1\n\nTotal;1\n", 'line 4: "Total" may be the sum of a column (remove the row'],
     ['{"name":"a","value":"1"}\n{"name":"b","value":"2"}', "line 2: it has the same names as the object before it"],
-    ['{"Key":"a","Value":"1"}', "line 1: key and value need small letters"],
-    ['{"header":{"cluster_id":1,"revision":3},"succeeded":true}', "an answer of etcdctl to something else"],
+    ['{"Key":"a","Value":"1"}', "line 1: the fields key and value must be lowercase"],
+    ['{"header":{"cluster_id":1,"revision":3},"succeeded":true}', "an etcdctl command other than get"],
     ['A="C:\\new"', "C:\\new is a Windows path"],
     ["export A=1;export B=2\n", "line 1: it sets several variables"],
-    ["A=1\nB=“two words”\n", "line 2: “ is no plain quote"],
+    ["A=1\nB=“two words”\n", "line 2: “ is a typographic quote"],
     ["export A=$'1'\n", "line 1: proa does not read the quotes $'…' of bash"],
   ] as const) {
     expect([content, await importedFrom(content)]).toEqual([content, expect.stringContaining(reason) as string]);
@@ -80,7 +80,7 @@ test("keys of etcdctl without any value are refused, unless they are said to be 
     '{"key":"YQ==","create_revision":2,"mod_revision":2,"version":1',
     '{"key":"Yg==","create_revision":2',
   ];
-  expect(await importedFrom(`{"kvs":[${a}},${b}}]}`)).toContain("leave --keys-only out");
+  expect(await importedFrom(`{"kvs":[${a}},${b}}]}`)).toContain("omit --keys-only");
   expect(await importedFrom(`{"kvs":[${a}},${b}}]}`, "etcd")).toEqual(["etcd", "a=", "b="]);
   expect(await importedFrom(`{"kvs":[${a}},${b},"value":"MQ=="}]}`)).toEqual(["etcd", "a=", "b=1"]);
 });

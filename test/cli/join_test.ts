@@ -42,7 +42,7 @@ test("an id that has left, or that votes without its disk, does not come back (r
       );
       for (const id of [2, 3])
         expect(await refused(endpoint, id, directory)).toMatch(
-          /^DATA_FOREIGN Cannot join as node \d: it votes in the cluster already, .*; proa cluster remove \d, then add it under/,
+          /^DATA_FOREIGN Cannot join as node \d: it is already a voter, .*; proa cluster remove \d, then add it under/,
         );
       writeIdentity(directory, { clusterId, cluster: "shop", nodeId: 2, directoryNumber: 7 });
       expect((await runningCluster([endpoint], { id: 2, data: directory })).clusterId).toBe(clusterId);
@@ -64,7 +64,7 @@ test("a node that has joined before starts without an answer; a new node does no
 test("a directory of another cluster is refused, and so is an endpoint that is no member", () =>
   inTempDirectory(async (directory) => {
     await withServers([foreignNode(() => ok({})), node({ removed: true })], async (stranger, gone) => {
-      expect(await refused(stranger.endpoint, 5, directory)).toContain("is no node of proa");
+      expect(await refused(stranger.endpoint, 5, directory)).toContain("is not a proa node");
       expect(await refused(gone.endpoint, 5, directory)).toContain("has left the cluster");
     });
     await withServers([node()], async ({ endpoint }) => {

@@ -57,7 +57,7 @@ test(
         [["lease", "revoke", "9"], 5, "there is no lease 9"],
         [["lease", "keepalive", "9"], 5, "there is no lease 9"],
         [["kv", "put", "a", "v", "--lease", "9"], 5, "there is no lease 9"],
-        [["kv", "put", "a", "v", "--lease", "7", "--ttl", "1m"], 2, "--ttl and --lease exclude each other"],
+        [["kv", "put", "a", "v", "--lease", "7", "--ttl", "1m"], 2, "--ttl and --lease are mutually exclusive"],
       ] as const) {
         const finished = await run(...args);
         expect(finished.status).toBe(status);

@@ -116,7 +116,7 @@ test(
         "right: a, whose entry is committed",
         "",
       ]);
-      expect(stderr).toContain("node 1 drops its entries from 3 on when the leader sends it others");
+      expect(stderr).toContain("node 1 drops its entries from 3 on when the leader sends replacements");
     }),
   20_000,
 );
@@ -131,7 +131,7 @@ test(
       write(c, { terms: [1], clusterId: "f".repeat(32) });
       runSql(b, "UPDATE entries SET term = 2 WHERE idx = 2");
       const [damaged, strange] = await Promise.all([proa(["log", "diff", a, b]), proa(["log", "diff", a, c])]);
-      expect(damaged.stdout).toContain(`right: ${a}, since the entry of the other is damaged`);
+      expect(damaged.stdout).toContain(`right: ${a}, because the other node's entry is damaged`);
       expect([damaged.status, strange.status]).toEqual([7, 9]);
       expect(strange.stderr).toContain("they belong to different clusters");
     }),

@@ -202,7 +202,7 @@ test("wrong arguments are refused before a node is asked", async () => {
       [["remove", "1", "--learner"], "--learner"],
       [["set", "1,1"], "expected each node id once"],
       [["set", "1,,2"], "expected an integer from 1"],
-      [["set", "--plan"], "--plan goes with ids"],
+      [["set", "--plan"], "--plan applies only to node ids"],
     ];
     const ends = await Promise.all(wrong.map(([args]) => proa(["cluster", ...args, "-e", endpoint])));
     for (const [at, { status, stdout, stderr }] of ends.entries()) {

@@ -265,7 +265,7 @@ describe("kv", () => {
       await withServers([foreignNode(lister)], async ({ endpoint, requests }) => {
         const { status, stdout, stderr } = await proa(["kv", "ls", "--limit", "2", "-e", endpoint]);
         expect([status, stdout]).toEqual([0, "a\n\\xff\n"]);
-        expect(stderr).toBe("more keys follow: go on with --start '%FF%00' --key-encoding percent\n");
+        expect(stderr).toBe("more keys follow: continue with --start '%FF%00' --key-encoding percent\n");
         const { stdout: rest } = await proa([
           "kv",
           "ls",
@@ -301,8 +301,8 @@ describe("endpoints", () => {
     const { status, stdout, stderr } = await proa(["kv", "get", "a", "-e", `${one},${two}`]);
     expect([status, stdout]).toEqual([3, ""]);
     expect(stderr).toBe(
-      `proa: error: Cannot get a: no endpoint answers (${one}: connection refused; ${two}: connection refused)\n` +
-        "hint: start a cluster with proa demo, or name its service ports with --endpoints host:port,…\n",
+      `proa: error: Cannot get a: no endpoint responds (${one}: connection refused; ${two}: connection refused)\n` +
+        "hint: start a cluster with proa demo, or specify its service ports with --endpoints host:port,…\n",
     );
   });
 

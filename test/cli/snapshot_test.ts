@@ -78,7 +78,7 @@ test("a file is written as a whole, and replaces what was there, also through a 
       // The checksums fit, and still it is no image of a store.
       const where = ["--id", "1", "--servers", "1,127.0.0.1:4001", "--data", join(directory, "n1")];
       const restored = await proa(["snapshot", "restore", file, ...where]);
-      expect([restored.status, restored.stderr.includes("not an image of a store")]).toEqual([9, true]);
+      expect([restored.status, restored.stderr.includes("not a key-value snapshot")]).toEqual([9, true]);
       expect(existsSync(join(directory, "n1"))).toBe(false);
     }),
   ));
@@ -117,13 +117,13 @@ for (const [verb, calls] of Object.entries<
   readonly (readonly [args: readonly string[], status: number, says: string])[]
 >({
   save: [
-    [["folder"], 2, "no file"],
+    [["folder"], 2, "not a regular file"],
     [["missing/file"], 9, "ENOENT"],
-    [["file", "-e", "127.0.0.1:1", "--timeout", "1s"], 3, "no endpoint answers"],
+    [["file", "-e", "127.0.0.1:1", "--timeout", "1s"], 3, "no endpoint responds"],
   ],
   info: [
     [["missing"], 2, "no such file"],
-    [["folder"], 2, "it is no file"],
+    [["folder"], 2, "it is not a regular file"],
   ],
   restore: [
     [["missing"], 2, "--id"],
@@ -177,7 +177,7 @@ test("a device or a pipe without a reader stays what it is", () =>
       const unread = await shell('"$@" pipe --timeout 100ms');
       expect([unread.status, unread.stderr.split("\n")[0]]).toEqual([
         124,
-        "proa: error: Cannot write pipe: nothing has opened the pipe to read it",
+        "proa: error: Cannot write pipe: the pipe has no reader",
       ]);
       expect(readdirSync(directory)).toEqual(["pipe"]);
     }),

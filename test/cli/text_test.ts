@@ -144,12 +144,12 @@ describe("an error", () => {
   test("of this machine is exit 9 with a way out, and no bug", () => {
     const thrown = Object.assign(new Error("EACCES: mkdir"), { code: "EACCES", path: "/x", syscall: "mkdir" });
     expect(errorReport(thrown, false)).toEqual({
-      text: "proa: error: Cannot use /x: permission denied\nhint: let this user write there, or name another place\n",
+      text: "proa: error: Cannot use /x: permission denied\nhint: give this user write permission, or use another path\n",
       exit: 9,
     });
     const full = Object.assign(new Error("ENOSPC: no space left on device, write"), { code: "ENOSPC" });
     expect(errorReport(full, false)).toEqual({
-      text: "proa: error: Cannot use a file: the disk is full\nhint: make room, or name a place on another disk\n",
+      text: "proa: error: Cannot use a file: the disk is full\nhint: free disk space, or use a path on another disk\n",
       exit: 9,
     });
   });
@@ -157,7 +157,7 @@ describe("an error", () => {
   test("that is not expected is a bug, printed with its stack", () => {
     const { text, exit } = errorReport(new RangeError("odd"), false);
     expect(exit).toBe(1);
-    expect(text).toContain("proa: error: Cannot go on: odd\nhint: this is a bug");
+    expect(text).toContain("proa: error: Cannot continue: odd\nhint: this is a bug");
     expect(text).toContain("text_test.ts");
     expect(jsonError(errorReport("thrown text", true).text)["code"]).toBe("INTERNAL");
   });

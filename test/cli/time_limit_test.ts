@@ -23,10 +23,7 @@ for (const line of ["cluster status --watch", "kv put a -", "kv txn"]) {
   test(`${line} ends with 124 when its time is over`, async () => {
     const args = [...line.split(" "), "--timeout", "100ms", "-e", await desertedEndpoint()];
     const { status, stderr } = await ended(args);
-    expect([status, stderr.split("\n")[0]]).toEqual([
-      124,
-      "proa: error: Cannot go on: the 100ms of --timeout are over",
-    ]);
+    expect([status, stderr.split("\n")[0]]).toEqual([124, "proa: error: Timed out after 100ms (--timeout)"]);
     const json = await ended([...args, "--json"]);
     expect(jsonError(json.stderr)["code"]).toBe("WAIT_TIMEOUT");
   });
@@ -45,7 +42,11 @@ test("a reader that pauses holds up no command beyond its time", () =>
           cwd,
           env: cleanEnvironment,
         });
-        expect([line, status, stderr]).toEqual([line, 124, expect.stringMatching(/^proa: error: Cannot go on/)]);
+        expect([line, status, stderr]).toEqual([
+          line,
+          124,
+          expect.stringMatching(/^proa: error: (Timed out|The \w+ timed out)/),
+        ]);
       });
     }
   }));

@@ -65,16 +65,16 @@ test("words of the line form are taken in capitals, and == for =", () => {
 
 test("a line that says nothing is named", () => {
   expect(refusal("then put a 1\nput a 1")).toContain('line 2: it begins with "put"');
-  expect(refusal("if version a = x")).toContain("line 1: version is compared with a whole number");
-  expect(refusal("then put-lease x a b")).toContain("it is put-lease ID KEY VALUE, and an id is a number");
+  expect(refusal("if version a = x")).toContain("line 1: version must be compared with an integer");
+  expect(refusal("then put-lease x a b")).toContain("expected put-lease ID KEY VALUE, with a numeric id");
   expect(refusal("then get a b")).toContain("an operation is");
   expect(refusal("then put a \\q")).toContain("a backslash in the value");
   expect(refusal("if mod a > 0")).toContain('line 1: "mod" is not exists, missing, value, version');
-  expect(refusal("if every a = 0")).toContain("it is: if every TARGET PREFIX RELATION OPERAND");
-  expect(refusal("if any a b")).toContain("only a prefix follows any");
+  expect(refusal("if every a = 0")).toContain("expected: if every TARGET PREFIX RELATION OPERAND");
+  expect(refusal("if any a b")).toContain("expected only a prefix after any");
   expect(refusal("if value a => 0")).toContain('line 1: "=>" is not = or != or < or >');
-  expect(refusal("then put “a b” c")).toContain("line 1: “ is no plain quote");
-  expect(refusal("then put a “b c”")).toContain("line 1: “ is no plain quote");
+  expect(refusal("then put “a b” c")).toContain("line 1: “ is a typographic quote");
+  expect(refusal("then put a “b c”")).toContain("line 1: “ is a typographic quote");
   expect(refusal('mod("a") > "0"')).toContain("write if mod_revision a > 0");
 });
 
@@ -108,5 +108,5 @@ test("a quoted value is what stands in its quotes", () => {
   expect(refusal('then put a "x" and "y"')).toContain("follows the quoted value");
   expect(refusal('then put a "x')).toContain("is not closed");
   expect(refusal(String.raw`then put a C:\temp\new`)).toContain("is a Windows path");
-  expect(refusal("then put\u00a0lock mine")).toContain("a blank in it that is no plain one");
+  expect(refusal("then put\u00a0lock mine")).toContain("contains a non-ASCII space");
 });

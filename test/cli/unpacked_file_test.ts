@@ -26,7 +26,7 @@ test("what is damaged, or compressed in another way, is refused", () =>
       writeFileSync(file, bytes);
       return withPlainFile(file, () => "read").catch(String);
     };
-    expect(await refusal(gzipSync(content).subarray(0, -10))).toContain("it is damaged or cut off");
+    expect(await refusal(gzipSync(content).subarray(0, -10))).toContain("it is corrupt or truncated");
     expect(await refusal(Uint8Array.of(0xfd, 0x37, 0x7a, 0x58, 0x5a, 0x00, 1))).toContain("unpack it with xz -d");
     expect(await refusal(Uint8Array.of(1))).toBe("read");
   }));

@@ -98,7 +98,7 @@ test("a command that fails is tried again before any later event, and in the end
     const failed = await watch("exit 4", "--cursor", "cursor", "--retries", "1", "--retry-pause", "1ms");
     expect([failed.status, failed.stderr.split("\n")[0]]).toEqual([
       7,
-      "proa: error: Cannot go on: the command ended with 4 on revision 2, as in all 2 tries",
+      "proa: error: The watch stopped: the command exited with 4 on revision 2, after 2 attempts",
     ]);
   }));
 

@@ -110,7 +110,7 @@ describe("proa kv watch", () => {
         key: "a",
         value: "1",
       });
-      expect(first.stderr).toContain("Cannot go on: the command ended with 1 on revision 5");
+      expect(first.stderr).toContain("The watch stopped: the command exited with 1 on revision 5");
       expect(jsonObject(readFileSync(cursor, "utf8"))).toEqual({ revision: 4 });
     }));
 });

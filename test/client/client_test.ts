@@ -217,16 +217,16 @@ test("what no node would take is refused before it travels", async () => {
   for (const [call, code, message] of [
     [client.put("", "v"), "INVALID_REQUEST", "Cannot put: the key is empty"],
     [client.get("k".repeat(8193)), "TOO_LARGE", "Cannot get: the key has 8193 bytes, the limit is 8192"],
-    [client.range({}, { limit: 0 }), "INVALID_REQUEST", "Cannot read: the limit is 0, not a whole number from 1"],
+    [client.range({}, { limit: 0 }), "INVALID_REQUEST", "Cannot read: the limit is 0, not a positive integer"],
     [client.put("k", "v", { ifRevision: -1 }), "INVALID_REQUEST", "Cannot write: ifRevision is -1, not a revision"],
-    [client.get("k", { timeoutMs: 0 }), "INVALID_REQUEST", "Cannot wait for 0 ms: a timeout is positive"],
+    [client.get("k", { timeoutMs: 0 }), "INVALID_REQUEST", "Cannot wait for 0 ms: the timeout must be positive"],
   ] as const) {
     const error = await notApplied(call);
     expect([error.code, error.message]).toEqual([code, message]);
   }
   expect(() => connect({ endpoints: ["nowhere"] })).toThrow('Cannot connect: the endpoint "nowhere" is not host:port');
   expect(() => connect({ endpoints: [] })).toThrow(NotAppliedError);
-  expect(() => connect({ endpoints: ["https://h:5001", "http://h:5002"] })).toThrow("others speak TLS");
+  expect(() => connect({ endpoints: ["https://h:5001", "http://h:5002"] })).toThrow("mix http:// and TLS");
   expect(() => connect({ endpoints: ["h:5001"], tls: { cert: "/nowhere/ada.crt" } })).toThrow("there is no such file");
   connect({ endpoints: ["http://LOCALHOST:5001/"] }).close();
 });
@@ -378,7 +378,7 @@ test("a signal ends a call: with its reason before it is sent, as unknown afterw
       expect(server.requests[0]?.count).toBe(1);
       late.abort(new Error("too long"));
       expect(String((await unknown(sent)).cause)).toBe("Error: too long");
-      expect((await unknown(client.put("c", "3", { timeoutMs: 20 }))).tried).toEqual(["no answer in time"]);
+      expect((await unknown(client.put("c", "3", { timeoutMs: 20 }))).tried).toEqual(["no response in time"]);
     },
   ));
 

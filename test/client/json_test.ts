@@ -27,7 +27,7 @@ test("nesting ends before the stack does, and brackets in strings do not count",
 test("half a surrogate pair is refused: encoded, two names would become one", () => {
   expect(bytesOfJson("key", { key: "caf\udce9" })).toBe(null);
   expect(() => batchOperation({ op: "get", key: "caf\udce9" })).toThrow("give its bytes as key_b64");
-  expect(() => batchOperation({ op: "put", key: "a", value: "\ud800" })).toThrow("value has half a surrogate pair");
+  expect(() => batchOperation({ op: "put", key: "a", value: "\ud800" })).toThrow("value has an unpaired surrogate");
   expect(bytesOfJson("key", { key: "😀" })).toEqual(utf8.encode("😀"));
 });
 

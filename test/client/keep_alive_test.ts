@@ -91,7 +91,7 @@ test("what was refused is tried again until it is lost; a lease that is over is 
   world.pass(600);
   expect(world.take()).toEqual(["4000 renew within 4400", "4600 renew within 3800"]);
   await world.answer(new ProaError("LEASE_NOT_FOUND", "Cannot renew: there is no such lease"));
-  expect(world.take()).toEqual(["4600 lost: its lease is over"]);
+  expect(world.take()).toEqual(["4600 lost: its lease has ended"]);
   world.pass(100_000);
   expect(world.take()).toEqual([]);
 });

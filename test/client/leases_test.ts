@@ -126,7 +126,7 @@ test("the end of a kept lease is reported", () =>
     await client.lease.revoke(id);
     await lost;
     expect(kept.lost.reason instanceof ProaError && kept.lost.reason.code).toBe("LEASE_LOST");
-    expect(String(kept.lost.reason)).toContain(`Cannot keep lease ${id}: its lease is over`);
+    expect(String(kept.lost.reason)).toContain(`Cannot keep lease ${id}: its lease has ended`);
   }));
 
 test("a signal ends the renewals, and so does the end of a block", () =>

@@ -95,7 +95,7 @@ test("a client that gives up leaves the queue at once, and rejects with the reas
     expect([tooLate.code, tooLate.exit, tooLate.message]).toEqual([
       "WAIT_TIMEOUT",
       124,
-      "Cannot lock g: others held it for all of the 500 ms",
+      "Cannot lock g: it was still held after 500 ms",
     ]);
     const stop = new AbortController();
     const stopped = client.lock("g", { ttlMs, signal: stop.signal });

@@ -172,7 +172,7 @@ test("a write that is never answered is unknown when its time is up", () =>
     () => undefined,
     async (client, asked) => {
       const error = await unknown(client.put("a", "1", { timeoutMs: 400 }));
-      expect([error.code, error.tried.at(-1)]).toEqual(["OUTCOME_UNKNOWN", "no answer in time"]);
+      expect([error.code, error.tried.at(-1)]).toEqual(["OUTCOME_UNKNOWN", "no response in time"]);
       expect(asked().length).toBeGreaterThan(0);
       expect(new Set(asked().map(({ id }) => id)).size).toBe(1);
     },

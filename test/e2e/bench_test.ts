@@ -43,7 +43,7 @@ test("both transports through relays that lose packets: one row each, and all of
 test("a run whose time is over before anything was measured is no result", async () => {
   const line = "bench --local 1 --warmup 1m --timeout 3s --json";
   const end = await run(proaBinary(), line.split(" "), { env: process.env });
-  expect([end.status, end.stderr]).toEqual([3, expect.stringContaining("nothing was answered while it was measured")]);
+  expect([end.status, end.stderr]).toEqual([3, expect.stringContaining("no request completed during the measurement")]);
 }, 60_000);
 
 test("without a cluster it says how to get one", async () => {

@@ -185,7 +185,7 @@ test("a node whose port another demo took meanwhile is not taken for one that se
     const late = new LocalCluster(join(demo.home, "late"), runtime);
     const lock = late.tryLock();
     const file = { mode: "background", servers, transport: "tcp", startedAt: new Date().toISOString() } as const;
-    expect(await late.start(file, performance.now() + 30_000)).toMatchObject({ id: 1, reason: "ended with status 9" });
+    expect(await late.start(file, performance.now() + 30_000)).toMatchObject({ id: 1, reason: "exited with status 9" });
     lock?.release();
   });
 }, 60_000);
@@ -199,7 +199,7 @@ test("a node that cannot start is named with its log, and nothing is left runnin
     const up = await demo.proa("demo up");
     expect(up.status).toBe(9);
     expect(up.stderr).toMatch(/^n1 \| proa: error: .*not a database/);
-    expect(up.stderr).toContain(`proa: error: Cannot start node 1: it ended with status 9\nhint: its log is ${log}\n`);
+    expect(up.stderr).toContain(`proa: error: Cannot start node 1: it exited with status 9\nhint: its log is ${log}\n`);
     expect(await demo.json("demo up")).toMatchObject({ error: { code: "LOCAL_RESOURCE", exit: 9 } });
     expect((await demo.proa("demo status")).status).toBe(3);
     rmSync(data, { recursive: true });

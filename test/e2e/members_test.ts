@@ -74,7 +74,7 @@ test("one node becomes three under load; a plan refuses to lose the quorum; the 
     for (const plan of [["--plan"], []]) {
       const [status, said] = await fails(cluster, "cluster", "remove", `${other}`, ...plan);
       expect(status).toBe(3);
-      expect(said).toContain(`node ${dead} does not answer, and without it there would be no majority`);
+      expect(said).toContain(`node ${dead} does not respond, and without it there would be no majority`);
       expect(said).toContain("\nhint: ");
     }
     cluster.start(dead);
@@ -85,19 +85,19 @@ test("one node becomes three under load; a plan refuses to lose the quorum; the 
     expect(await ok(cluster, "cluster", "remove", `${leader}`, "--plan")).toBe(`would change   ${planned}\n`);
     expect(await ok(cluster, "cluster", "remove", `${leader}`)).toBe(`node ${leader} removed for good   ${planned}\n`);
     await until("the node that left knows it", async () => (await cluster.status(leader))?.removed === true);
-    await until("it says so", () => Promise.resolve(cluster.log(leader).includes("has left the cluster for good")));
+    await until("it says so", () => Promise.resolve(cluster.log(leader).includes("has left the cluster permanently")));
     expect(cluster.log(leader)).toContain(`advice="stop it and delete its directory"`);
     const gone = await cluster.proa(["kv", "put", "a", "1", "--timeout", "1m"], {
       endpoints: cluster.endpoint(leader),
     });
     expect(gone.status).toBe(2);
-    expect(gone.stderr).toContain("Cannot put a: this node has left the cluster for good");
+    expect(gone.stderr).toContain("Cannot put a: this node has left the cluster permanently");
     expect(gone.stderr).toContain(`\nhint: ask ${rest.map((id) => cluster.endpoint(id)).join()}\n`);
 
     const again = await cluster.proa(["cluster", "add", ...place(cluster, leader)]);
     expect(again.status).toBe(2);
     expect(again.stderr).toBe(
-      `proa: error: Cannot change the members: node ${leader} has left for good\nhint: use an id that was never used, with an empty directory\n`,
+      `proa: error: Cannot change the members: node ${leader} has left permanently\nhint: use an id that was never used, with an empty directory\n`,
     );
     await cluster.forget(leader);
 
@@ -165,7 +165,7 @@ test(
       `${cluster.data(1)}-new`,
     ]);
     expect(again.status).toBe(9);
-    expect(again.stderr).toContain("Cannot join as node 1: that node has left the cluster for good");
+    expect(again.stderr).toContain("Cannot join as node 1: that node has left the cluster permanently");
     expect(again.stderr).toContain(
       "\nhint: add it under an id that was never used: proa cluster add NEW_ID host:port\n",
     );
@@ -183,7 +183,7 @@ test(
       return (await cluster.status(leader))?.peers.find(({ id }) => id === paused)?.active === false;
     });
     const refused = await fails(cluster, "cluster", "remove", `${leaves}`);
-    expect(refused).toEqual([3, expect.stringContaining(`node ${paused} does not answer`)]);
+    expect(refused).toEqual([3, expect.stringContaining(`node ${paused} does not respond`)]);
     const removed = ok(cluster, "cluster", "remove", `${leaves}`);
     cluster.signal(paused, "SIGCONT");
     expect(await removed).toStartWith(`node ${leaves} removed for good`);

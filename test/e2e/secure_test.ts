@@ -34,7 +34,7 @@ test("a secure demo takes one command, and all others find its certificates", as
     const refused = await run(binary, ["kv", "get", "greeting", "-e", service], { env: environment() });
     expect([refused.status, refused.stderr.split("\n")[0]]).toEqual([
       8,
-      "proa: error: Cannot serve this client: this node speaks TLS only",
+      "proa: error: Cannot serve this client: this node requires TLS",
     ]);
     expect((await demo.proa("demo down --wipe")).status).toBe(0);
   });

@@ -37,7 +37,9 @@ test(
     const log = JSON.parse(await out("log", "show", one, "--space", "b", "--json")) as { readonly group: number };
     expect(log.group).toBe(2);
     expect(await out("log", "diff", one, two, "--space", "b")).toContain("same from 1 to ");
-    expect((await cluster.proa(["log", "show", one, "--space", "c"])).stderr).toContain("it knew of default, a, b");
+    expect((await cluster.proa(["log", "show", one, "--space", "c"])).stderr).toContain(
+      "the node knew the spaces default, a, b",
+    );
     await Promise.all(
       cluster.ids.map((id) => {
         renameSync(cluster.data(id), join(cluster.directory, `old${id}`));

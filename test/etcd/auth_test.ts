@@ -223,7 +223,9 @@ test("permissions are shown as they were given, and one of an empty key is of no
 test("a password that comes as a hash is refused with the reason, and so is a permission of no known kind", () =>
   withEtcd(1, async (client) => {
     expect(await ask(client, "AuthStatus")).toMatchObject({ enabled: false });
-    expect(await ask(client, "UserAdd", { name: "ada", hashedPassword: "JDJh" })).toContain("not as a hash");
+    expect(await ask(client, "UserAdd", { name: "ada", hashedPassword: "JDJh" })).toContain(
+      "hashed passwords are not supported",
+    );
     await ask(client, "RoleAdd", { name: "app" });
     expect(await ask(client, "RoleGrantPermission", { name: "app" })).toBe("permission not given");
     expect(await ask(client, "RoleGrantPermission", allow(7, "a"))).toBe("permission not given");

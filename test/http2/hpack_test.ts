@@ -45,7 +45,7 @@ test("a full table forgets the oldest headers (C.6)", () => {
   expect(shown(connection, "4883 640e ffc1 c0bf")).toMatch(
     /^:status: 307\ncache-control: private\ndate: .*\nlocation: https:/,
   );
-  expect(() => connection.decode(bytes("c2"))).toThrow("a header that no table has");
+  expect(() => connection.decode(bytes("c2"))).toThrow("invalid header table index");
 });
 
 test("what is encoded is decoded as it was, in any length", () => {
@@ -59,14 +59,14 @@ test("what is encoded is decoded as it was, in any length", () => {
 
 test("blocks that no encoder could have written are refused", () => {
   for (const [hex, reason] of [
-    ["80", "a header that no table has"],
+    ["80", "invalid header table index"],
     ["ff ff ff ff ff ff 7f", "too large"],
-    ["41 05 61", "cut off"],
-    ["41 7f", "cut off"],
-    ["00 81 ff 00", "ends within a code"],
-    ["00 84 ff ff ff ff 00", "a code that does not exist"],
-    ["3f ff ff 7f", "a size that is not allowed"],
-    ["82 20", "a size that is not allowed"],
+    ["41 05 61", "truncated"],
+    ["41 7f", "truncated"],
+    ["00 81 ff 00", "truncated Huffman code"],
+    ["00 84 ff ff ff ff 00", "invalid Huffman code"],
+    ["3f ff ff 7f", "invalid header table size"],
+    ["82 20", "invalid header table size"],
   ] as const)
     expect(() => decoder().decode(bytes(hex))).toThrow(reason);
   expect(() => decoder(4096, 100).decode(bytes("82 82 82"))).toThrow("too many headers");
@@ -81,5 +81,5 @@ test("calls that say the same get the same list, whatever they say about what is
   });
   expect(lists[0]?.map(({ name, value }) => `${name}: ${value}`)).toEqual([":method: GET", "abc: x"]);
   expect(lists[2]).toBe(lists[0]);
-  expect(() => connection.decode(bytes(`40 0c ${timeout} 81 00`))).toThrow("a text that ends within a code");
+  expect(() => connection.decode(bytes(`40 0c ${timeout} 81 00`))).toThrow("truncated Huffman code");
 });

@@ -50,7 +50,7 @@ test("what is compacted cannot be read, and the error names the revision; what i
   applyOne(store, compact(4));
   const error = thrown(() => get(store, "a", 3));
   expect(error).toMatchObject({ code: "COMPACTED", exit: 5, revision: 4 });
-  expect(String(error)).toContain("revision 3: what was before 4 is compacted");
+  expect(String(error)).toContain("revision 3: the history before 4 is compacted");
   expect(thrown(() => range(store, { revision: 1 }))).toMatchObject({ code: "COMPACTED" });
   expect(thrown(() => get(store, "a", 7))).toMatchObject({ code: "FUTURE_REVISION", exit: 5, revision: 6 });
   expect([4, 5, 6].map((revision) => textOf(get(store, "a", revision)))).toEqual(["2", null, "3"]);

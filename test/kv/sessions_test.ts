@@ -90,7 +90,7 @@ test("what stands under an id is checked like anything else", () => {
   expect(check(once(1, [put("k", "v")]))).toBe("ok");
   expect(check(once(1, []))).toContain("holds no command");
   expect(check(once(1, [once(2, [put("k", "v")])]))).toContain("a request with an id inside of another");
-  expect(check(once(1, [{ kind: "compact", revision: 5 }]))).toContain("the leader does it");
+  expect(check(once(1, [{ kind: "compact", revision: 5 }]))).toContain("only the leader may issue");
   expect(check(once(1, [put("k", "v")], "no name!"))).toContain("a session that has no name");
 });
 

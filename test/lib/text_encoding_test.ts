@@ -46,7 +46,7 @@ test("archives are called by their name", () => {
   expect(otherFormOf(Uint8Array.of(0x1f, 0x8b, 8))).toContain("gzip");
   expect(otherFormOf(Uint8Array.of(0x28, 0xb5, 0x2f, 0xfd))).toContain("zstd");
   expect(otherFormOf(Uint8Array.of(0x50, 0x4b, 3, 4))).toContain("workbook");
-  expect(otherFormOf(utf8.encode("REDIS0011\xfa"))).toContain("a dump of Redis");
+  expect(otherFormOf(utf8.encode("REDIS0011\xfa"))).toContain("a Redis dump");
   expect(otherFormOf(utf8.encode("SQLite format 3\0"))).toContain("an SQLite database");
   expect(otherFormOf(Uint8Array.of(0xd0, 0xcf, 0x11, 0xe0, 0xa1))).toContain("an old Excel workbook");
   const page = [0, 0, 0, 0, 0, 0, 0, 0, 4, 0, 0, 0, 0, 0, 0, 0];

@@ -41,7 +41,7 @@ test("node directories that no local cluster made are left alone", async () => {
   await inTempDirectory(async (directory) => {
     const layout = new Layout(directory);
     addData(layout, 1);
-    expect(await refusal(layout, null)).toContain("it holds nodes of another one");
+    expect(await refusal(layout, null)).toContain("it holds nodes of another cluster");
   });
 });
 

@@ -35,7 +35,7 @@ test("P13 a follower on an empty directory stops with exit 9, and is replaced un
     const [wiped = 0, other = 0] = cluster.ids.filter((id) => id !== leader);
     expect(await comeBackEmpty(cluster, wiped)).toBe(9);
     const said = cluster.log(wiped);
-    expect(said).toContain(`Cannot go on as node ${wiped}: the cluster knows it by another data directory`);
+    expect(said).toContain(`Cannot run as node ${wiped}: the cluster has registered another data directory`);
     expect(said).toContain(`proa cluster remove ${wiped}, then proa cluster add 4 HOST:PORT`);
     expect((await cluster.status(leader))?.peers.find(({ id }) => id === wiped)?.state).toBe("refused");
     acknowledged.push(...(await write(cluster, "without")));

@@ -75,7 +75,7 @@ test.skipIf(noStrace !== null)(
       strace.kill();
       expect([0, 3, 4]).toContain((await write).status ?? -1); // acknowledged only if a quorum of others has it
       expect(cluster.log(leader)).toMatch(
-        /proa: error: Cannot write to .*raft\.db: disk I\/O error.*\nhint: the node stopped before/,
+        /proa: error: Cannot write to .*raft\.db: disk I\/O error.*\nhint: repair the disk/,
       );
       await put(cluster, "after");
       cluster.start(leader);

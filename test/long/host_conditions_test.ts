@@ -82,7 +82,7 @@ hostsTest("certificates of other tools work, or the problem is named", ["openssl
   await a.fails("proa get greeting --cert mid/a.crt -e 127.0.0.1:5001 --timeout 5s", 8, "no root certificate");
   await a.ok("cat top.crt >> mid/ca.crt");
   a.signal("SIGHUP");
-  await a.logs("certificates read again");
+  await a.logs("certificates reloaded");
   expect(await a.ok("proa get greeting --cert mid/a.crt")).toBe("hello");
 });
 

@@ -37,8 +37,8 @@ function stateAt(leader: Node, id: number): string | undefined {
 }
 
 for (const [what, payload, reason] of [
-  ["payload version", [2], "payload version 2, which is not known"],
-  ["command", [1, 99, 0, 0, 0, 0, 0], "kind 99, which is not known"],
+  ["payload version", [2], "unknown payload version 2"],
+  ["command", [1, 99, 0, 0, 0, 0, 0], "unknown kind 99"],
 ] as const) {
   test(`X4 an entry with an unknown ${what} is refused before it is written, and said so; the others go on`, () => {
     const cluster = new TestCluster({ nodes: 3 });

@@ -97,10 +97,10 @@ describe("a run that fails", () => {
 describe("usage", () => {
   const wrong: Readonly<Record<string, readonly [readonly string[], string]>> = {
     "a fault that does not exist": [["--faults", "loss,rain"], 'Cannot simulate "rain": there is no such fault'],
-    "a seed and seeds": [["--seed", "1", "--seeds", "1..2"], "--seed and --seeds exclude each other"],
-    "a falling range": [["--seeds", "5..1"], "expected a range that rises, such as 1..1000"],
+    "a seed and seeds": [["--seed", "1", "--seeds", "1..2"], "--seed and --seeds are mutually exclusive"],
+    "a falling range": [["--seeds", "5..1"], "expected an ascending range, such as 1..1000"],
     "a trace of many processes": [["--jobs", "2", "--trace"], "--trace needs --seed or a single job"],
-    "a trace in JSON": [["--seed", "1", "--trace", "-o", "json"], "--trace prints lines for people"],
+    "a trace in JSON": [["--seed", "1", "--trace", "-o", "json"], "--trace does not support JSON"],
   };
   for (const [name, [args, message]] of Object.entries(wrong)) {
     test(name, async () => {

@@ -123,7 +123,7 @@ describe("data directory", () => {
     inTempDirectory((directory) => {
       create(directory);
       rmSync(join(directory, "identity.json"));
-      const expected = `DATA_FOREIGN Cannot open ${directory}: raft.db is there, but no identity.json`;
+      const expected = `DATA_FOREIGN Cannot open ${directory}: raft.db exists, but identity.json is missing`;
       expect(refusal(() => open(directory))).toBe(expected);
       expect(existsSync(join(directory, "identity.json"))).toBe(false);
     }));
@@ -132,7 +132,7 @@ describe("data directory", () => {
     inTempDirectory((directory) => {
       create(directory);
       const path = join(directory, "raft.db");
-      const expected = `DATA_CORRUPT Cannot open ${directory}: raft.db is gone, and with it this node's votes`;
+      const expected = `DATA_CORRUPT Cannot open ${directory}: raft.db is missing, and with it this node's votes`;
       rmSync(path);
       expect(refusal(() => open(directory))).toBe(expected);
       expect(existsSync(path)).toBe(false);
@@ -198,7 +198,7 @@ describe("data directory", () => {
     inTempDirectory((directory) => {
       writeFileSync(join(directory, "holiday.jpg"), "");
       expect(refusal(() => open(directory))).toBe(
-        `DATA_FOREIGN Cannot open ${directory}: it is not empty, and no data of proa is in it`,
+        `DATA_FOREIGN Cannot open ${directory}: it is not empty, and it is not a proa data directory`,
       );
       expect(readdirSync(directory)).toEqual(["holiday.jpg"]);
     }));

@@ -107,7 +107,7 @@ describe("checking a data directory", () => {
           return error instanceof CorruptError ? error.message : "another error";
         }
       });
-      expect(problems).toEqual(["group 0: entry 1: payload version 9, which is not known"]);
+      expect(problems).toEqual(["group 0: entry 1: unknown payload version 9"]);
     }));
 
   test("a lost or damaged identity is one problem among others", () =>

@@ -91,7 +91,7 @@ describe("a saved snapshot", () => {
       writeFileSync(path, whole);
       expect(damageOf(path)).toBe("");
       writeFileSync(path, "hello, this is no snapshot at all, only text");
-      expect(damageOf(path)).toBe("it is no saved snapshot");
+      expect(damageOf(path)).toBe("it is not a proa backup");
     }));
 
   test("whose parts come from two files of the same place is refused", () =>

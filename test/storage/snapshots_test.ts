@@ -134,7 +134,7 @@ describe("snapshot files", () => {
       ]);
       expect(damageOf(exchanged)).toBe(`snapshot ${name}: chunk 1: checksum mismatch`);
       const shorter = Buffer.concat([whole.subarray(0, start), whole.subarray(start + stored)]);
-      expect(damageOf(shorter)).toBe(`snapshot ${name}: end: bytes are missing or too many`);
+      expect(damageOf(shorter)).toBe(`snapshot ${name}: end: its size is wrong`);
       store.remove(name);
       write(store, metaAt(1), imageOf(2 * chunkBytes + 7, 9));
       const other = readFileSync(path);
@@ -147,7 +147,7 @@ describe("snapshot files", () => {
       expect(damageOf(whole)).toBe("");
       renameSync(path, join(directory, "0-2-2.snapshot"));
       expect(damageIn(() => store.verify("0-2-2.snapshot"))).toBe(
-        `snapshot 0-2-2.snapshot: header: it is that of ${name}`,
+        `snapshot 0-2-2.snapshot: header: it belongs to ${name}`,
       );
     }));
 

@@ -49,7 +49,7 @@ describe("SQLite storage: the file", () => {
       runSql(directory, "DROP TABLE t; VACUUM");
       openStorage(directory).close();
       runSql(directory, "UPDATE meta SET value = '4' WHERE name = 'format'");
-      expect(() => openStorage(directory)).toThrow("raft.db has format 4, and this proa knows only 3");
+      expect(() => openStorage(directory)).toThrow("raft.db has format 4, but this proa supports only 3");
     }));
 
   test("a file of the layout before is taken over, with all that is in it and all that was cut off", () =>

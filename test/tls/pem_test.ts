@@ -80,8 +80,8 @@ describe("a file with certificates or keys", () => {
   test("that holds something else is refused with what it is", () => {
     inDirectory((write) => {
       const request = "-----BEGIN CERTIFICATE REQUEST-----\nMIIB\n-----END CERTIFICATE REQUEST-----\n";
-      expect(refusal(() => readPemFile(write("a.csr", request)))).toContain("an authority has yet to sign");
-      expect(refusal(() => readPemFile(write("a.crt", node.cert.slice(0, 300))))).toContain("it ends in the middle");
+      expect(refusal(() => readPemFile(write("a.csr", request)))).toContain("a CA must sign first");
+      expect(refusal(() => readPemFile(write("a.crt", node.cert.slice(0, 300))))).toContain("the file is truncated");
       expect(
         refusal(() => readPemFile(write("a.p12", Buffer.from(`304002010330${"00".repeat(60)}`, "hex")))),
       ).toContain("openssl pkcs12");
@@ -118,10 +118,10 @@ describe("the certificate of a node", () => {
     const foreign = { ...(await (await TestAuthority.make("a stranger")).issue("node", localNode)), ca: node.ca };
     const cases: readonly (readonly [TlsMaterial, RegExp])[] = [
       [old, /TLS_FAILED .*node-1\.crt: the certificate of node 1 expired on \d{4}-.* UTC, 3 days ago/],
-      [early, /not in force yet: it begins on .*, in 2 days/],
+      [early, /not valid yet: its validity begins on .*, in 2 days/],
       [ada, /the certificate of ada is not for a server/],
-      [foreign, /the certificate of node 1 was signed by a stranger, and .*ca\.crt is of test authority/],
-      [{ ...node, key: old.key }, /node-1\.key belongs to another one/],
+      [foreign, /the certificate of node 1 was signed by a stranger, but .*ca\.crt contains test authority/],
+      [{ ...node, key: old.key }, /node-1\.key does not match it/],
       [{ ...node, key: encrypted(node.key) }, /encrypted with a password; .*openssl pkey/],
     ];
     inDirectory((write) => {
@@ -130,7 +130,7 @@ describe("the certificate of a node", () => {
       }
       const lonely = write("lonely.crt", node.cert);
       expect(refusal(() => check({ ca: null, cert: lonely, key: null }))).toContain(
-        "name the file of the key with --key",
+        "specify the file of the key with --key",
       );
     });
   });

@@ -166,28 +166,24 @@ describe("validateCommands", () => {
     const fine = encodeCommands([put("k", "v")]);
     const after = (command: Uint8Array): string => check(new Uint8Array([...fine, ...command]));
     expect(check(new Uint8Array())).toBe("INVALID_REQUEST Cannot write: the request holds no command");
-    expect(after(raw(0, 0, [0, 1, 1]))).toBe(
-      "INVALID_REQUEST Cannot read command 2 of the request: kind 0, which is not known",
-    );
-    expect(after(raw(99, 0, [0, 1, 1]))).toBe(
-      "INVALID_REQUEST Cannot read command 2 of the request: kind 99, which is not known",
-    );
-    expect(after(raw(3, 0, [0, 0, 0, 0, 0, 0, 0, 1]))).toContain("the leader does it");
+    expect(after(raw(0, 0, [0, 1, 1]))).toBe("INVALID_REQUEST Cannot read command 2 of the request: unknown kind 0");
+    expect(after(raw(99, 0, [0, 1, 1]))).toBe("INVALID_REQUEST Cannot read command 2 of the request: unknown kind 99");
+    expect(after(raw(3, 0, [0, 0, 0, 0, 0, 0, 0, 1]))).toContain("only the leader may issue");
     expect(after(raw(4, 0, []))).toBe("INVALID_REQUEST Cannot change settings: none is given");
     expect(after(raw(4, 0, [1, 0, 0, 0, 0, 0, 0, 0, 0]))).toContain("history_revisions: 0 is not an integer from 1");
-    expect(after(raw(4, 0, [9, 0, 0, 0, 0, 0, 0, 0, 0]))).toContain("setting 9, which is not known");
+    expect(after(raw(4, 0, [9, 0, 0, 0, 0, 0, 0, 0, 0]))).toContain("unknown setting 9");
     expect(after(raw(4, 1, [1, 0, 0, 0, 0, 0, 0, 0, 9]))).toContain("flags 1");
     expect(after(raw(1, 0, [0, 0]))).toBe("INVALID_REQUEST Cannot put: the key is empty");
     expect(after(raw(2, 0, [0, 0]))).toBe("INVALID_REQUEST Cannot delete: the key is empty");
     const revision = [0, 0, 0, 0, 0, 0, 0, 1];
     for (const flags of [3, 4, 5, 6, 7, 0x0b, 0x18, 0x1a, 0x20, 0x80, 0xff]) {
       expect(after(raw(1, flags, [...revision, 0, 1, 1]))).toContain(
-        `command 2 of the request: flags ${flags}, which a put does not know`,
+        `command 2 of the request: unknown flags ${flags} for a put`,
       );
     }
     for (const flags of [1, 3, 5, 6, 7, 8, 0x10, 0x80, 0xff]) {
       expect(after(raw(2, flags, [...revision, 0, 1, 1]))).toContain(
-        `command 2 of the request: flags ${flags}, which a delete does not know`,
+        `command 2 of the request: unknown flags ${flags} for a delete`,
       );
     }
   });

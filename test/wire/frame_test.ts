@@ -276,7 +276,7 @@ describe("behind a valid checksum, a frame is corrupt (rule L14)", () => {
       if (kind === 0) expect(fate).toBe("corrupt");
       else
         expect(fate).toMatchObject({
-          message: { entries: [], unreadable: `an entry of kind ${kind}, and this proa knows only those up to 3` },
+          message: { entries: [], unreadable: `an entry of kind ${kind}, but this proa supports only those up to 3` },
         });
     }
   });
@@ -291,7 +291,7 @@ describe("behind a valid checksum, a frame is corrupt (rule L14)", () => {
       makeEntry({ index: 11, term: 4, kind: "membership", payload: newer }),
       makeEntry({ index: 12, term: 4, kind: "noop", payload: makePayload(0) }),
     ];
-    const unreadable = "a configuration of version 9, and this proa knows only those up to 2";
+    const unreadable = "a configuration of version 9, but this proa supports only those up to 2";
     expect(fateOf(frameOf({ ...append, entries }))).toEqual({
       kind: "message",
       message: { ...append, entries: entries.slice(0, 1), unreadable },

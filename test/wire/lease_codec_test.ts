@@ -80,13 +80,13 @@ test("any damage of a command is refused, or is another command", () => {
 
 test("what a client may not say is refused before it is written", () => {
   expect(check(...commands.slice(0, 4).map(lease))).toBe("ok");
-  expect(check(lease({ kind: "expire", id: 1, renewal: 1 }))).toContain("the leader does it, by its clock");
-  expect(check(lease({ kind: "checkpoint", leases: [] }))).toContain("the leader does it, by its clock");
+  expect(check(lease({ kind: "expire", id: 1, renewal: 1 }))).toContain("only the leader may issue this command");
+  expect(check(lease({ kind: "checkpoint", leases: [] }))).toContain("only the leader may issue this command");
   const once = (command: LeaseCommand): TestCommand => {
     return { kind: "once", id: { born: 0, session: "s", seq: 1 }, commands: [lease(command)] };
   };
   expect(check(once({ kind: "renew", id: 1 }))).toBe("ok");
-  expect(check(once({ kind: "expire", id: 1, renewal: 1 }))).toContain("the leader does it");
+  expect(check(once({ kind: "expire", id: 1, renewal: 1 }))).toContain("only the leader may issue");
   for (const ttlMs of [0, 1, leaseTtlMsMin - 1, leaseTtlMsMax + 1, 1500.5]) {
     const error = thrown(() => encodeCommands([lease({ kind: "grant", id: 0, ttlMs })]));
     expect(error instanceof ProaError && error.code).toBe("INVALID_REQUEST");

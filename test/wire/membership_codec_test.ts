@@ -66,7 +66,7 @@ describe("the codec of configurations", () => {
     ["the address of a stranger", { servers: [{ ...server, id: 8 }] }],
     ["two addresses of one node", { servers: [server, server] }],
     ["an endless address", { servers: [{ ...server, replicate: "x".repeat(301) }] }],
-    ["a directory of a stranger", { directories: [{ id: 8, directory: 1 }] }],
+    ["a directory of a non-member", { directories: [{ id: 8, directory: 1 }] }],
     ["two directories of one node", { directories: [1, 2].map((directory) => ({ id: 1, directory })) }],
     ["a directory without a number", { directories: [{ id: 1, directory: 0 }] }],
     ["65 members", { voters: members(60), learners: [61, 62, 63, 64, 65] }],

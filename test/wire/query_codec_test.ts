@@ -111,7 +111,7 @@ describe("queries", () => {
   test("what is no query is refused, and the refusal says which", () => {
     const fine = getBytes(bytes("k"));
     expect(check(new Uint8Array())).toBe("INVALID_REQUEST Cannot read: the request holds no query");
-    expect(check(getBytes(bytes("k")).fill(0, 0, 1))).toContain("query 1 of the request: kind 0, which is not known");
+    expect(check(getBytes(bytes("k")).fill(0, 0, 1))).toContain("query 1 of the request: unknown kind 0");
     expect(check(Uint8Array.of(1, 0, 0, 0, 0))).toBe("INVALID_REQUEST Cannot get: the key is empty");
     const broken = [
       Uint8Array.of(1, 0xff, 0xff, 0xff, 0xff),

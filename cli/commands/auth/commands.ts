@@ -4,20 +4,21 @@ import { text } from "../../parser/values.ts";
 
 const enable = command({
   path: ["auth", "enable"],
-  summary: "Let every request need a user from now on",
+  summary: "Enable authentication",
   description:
-    "A user with the role root must exist: a user of that name is given it. Refused while the replicate port of a node believes everybody who reaches it from another machine: there, users would protect nothing.",
+    "Requires a user with the role root; a user named root is granted that role automatically. Fails if any node " +
+    "accepts unauthenticated peer connections from other hosts, because they would bypass access control.",
   args: {},
   options: {},
   examples: [
-    { command: "proa user add root && proa auth enable", does: "asks for a password, and needs it from then on" },
+    { command: "proa user add root && proa auth enable", does: "create the root user, then require authentication" },
   ],
   run: async (_input, context) => (await import("./verbs.ts")).setEnabled(true, context),
 });
 
 const disable = command({
   path: ["auth", "disable"],
-  summary: "Serve everybody again; users and roles stay as they are",
+  summary: "Disable authentication; users and roles are kept",
   args: {},
   options: {},
   examples: [{ command: "proa auth disable --user root", does: "needs the role root" }],
@@ -26,7 +27,7 @@ const disable = command({
 
 const status = command({
   path: ["auth", "status"],
-  summary: "Show whether requests need a user, and which one this command has",
+  summary: "Show whether authentication is enabled, and the current user",
   args: {},
   options: {},
   examples: [{ command: "proa auth status --json", does: "enabled, user and roles" }],
@@ -35,13 +36,17 @@ const status = command({
 
 const token = command({
   path: ["auth", "token"],
-  summary: "Print a token that stands for a name and a password for a while",
+  summary: "Exchange a user name and password for an access token",
   description:
-    "Commands take it from PROA_TOKEN, requests over HTTP as Authorization: Bearer. It ends early when the password changes.",
+    "Pass the token in PROA_TOKEN, or over HTTP as Authorization: Bearer. Changing the password invalidates the " +
+    "token.",
   args: {},
-  options: { ttl: option("duration", text, "how long it counts, from 1s to 24h", { defaultText: "1h" }) },
+  options: { ttl: option("duration", text, "how long the token is valid, from 1s to 24h", { defaultText: "1h" }) },
   examples: [
-    { command: "export PROA_TOKEN=$(proa auth token --user ada)", does: "asks for the password once, for an hour" },
+    {
+      command: "export PROA_TOKEN=$(proa auth token --user ada)",
+      does: "enter the password once and stay signed in for an hour",
+    },
     { command: "proa auth token --user ada --ttl 12h --json", does: "with its roles" },
   ],
   run: async ({ options }, context) => (await import("./verbs.ts")).token(options, context),

@@ -11,7 +11,7 @@ export async function setEnabled(enabled: boolean, context: Context): Promise<vo
 }
 
 export async function status(context: Context): Promise<void> {
-  const answer = await readRules(clientOf(context), "/v1/auth", "show whether users are enabled");
+  const answer = await readRules(clientOf(context), "/v1/auth", "show the authentication status");
   const { enabled, user, roles } = answer;
   context.output.result(answer, () => {
     const who = typeof user === "string" ? `; this is ${user}, with the roles ${String(roles) || "none"}` : "";
@@ -22,7 +22,7 @@ export async function status(context: Context): Promise<void> {
 export async function token({ ttl }: { readonly ttl: string | undefined }, context: Context): Promise<void> {
   const { user: named } = context.globals;
   if (named === null)
-    throw new ProaError("USAGE", "Cannot sign in: no user is named", { hint: "proa auth token --user NAME" });
+    throw new ProaError("USAGE", "Cannot sign in: no user was given", { hint: "proa auth token --user NAME" });
   const [user, password] = await credentials(named, context);
   const body = { user, password, ...(ttl !== undefined && { ttl }) };
   const doing = `sign in ${user}`;

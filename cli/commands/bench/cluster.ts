@@ -61,7 +61,7 @@ export class BenchCluster {
     const failure = await starting;
     if (failure === null) return;
     throw new ProaError("LOCAL_RESOURCE", `Cannot start a cluster for the run: node ${failure.id} ${failure.reason}`, {
-      hint: "see what its log says",
+      hint: "check the node's log",
       tried: failure.log,
     });
   }

@@ -9,54 +9,59 @@ const lossPercentMax = 50;
 const bench = command({
   path: ["bench"],
   inSpace: true,
-  summary: "Measure how many puts and gets a cluster does, and how long each takes",
+  summary: "Measure the throughput and latency of a cluster",
   description:
-    "Sends to the leader, many requests in one frame. By default as many requests as --in-flight says are unanswered at any time (closed loop); with --callers that many independent callers " +
-    "each wait for an answer before they ask again; with --rate requests begin at that rate, whether the earlier ones are answered or not (open loop), and each is timed from the moment at which it " +
-    "should have been sent. Keys are written below bench/: remove them with proa kv del --prefix bench/. With --local a cluster is started for this run alone, fsync on, in a directory for temporary files " +
-    "(TMPDIR decides which), and removed afterwards. With --loss the nodes speak through relays on this machine: a datagram that is lost is gone; TCP repeats what is lost and holds back what follows it, for as long as Linux " +
-    "would where round trips are short (docs/operating/transports.md). --check exits with 7 when the answers contradict each other. With --timeout the run ends at that time at the latest.",
+    "Sends batched requests to the leader. By default, keeps --in-flight requests outstanding (closed loop). With " +
+    "--callers, each caller waits for a response before its next request. With --rate, requests start at a fixed " +
+    "rate (open loop), and latency is measured from the scheduled send time. Keys are written under bench/: remove " +
+    "them with proa kv del --prefix bench/. --local starts a temporary cluster in TMPDIR, with fsync on. --loss " +
+    "routes peer traffic through local relays, which drop UDP datagrams and delay TCP streams as a Linux " +
+    "retransmission would on a low-latency network (docs/operating/transports.md). --check exits with 7 if the " +
+    "history is not linearizable. --timeout limits the whole run.",
   args: {},
   options: {
-    op: optionOr("op", choice("put", "get", "mixed"), "put", "put, get, or mixed: as many of one as of the other"),
+    op: optionOr("op", choice("put", "get", "mixed"), "put", "put, get, or mixed (half of each)"),
     consistency: optionOr(
       "level",
       choice("linearizable", "lease", "stale"),
       "linearizable",
-      "of gets: linearizable, lease (the leader trusts its clock), or stale (from any node, as it is there)",
+      "for gets: linearizable, lease (assumes bounded clock drift), or stale (any node's local state)",
     ),
-    inFlight: option("number", integer(1, 1_000_000), "how many requests may be unanswered at a time", {
+    inFlight: option("number", integer(1, 1_000_000), "the maximum number of requests in flight", {
       defaultText: "128, or 10000 with --rate",
     }),
-    connections: optionOr("number", integer(1, 10_000), "1", "how many connections share them"),
+    connections: optionOr("number", integer(1, 10_000), "1", "the number of connections"),
     callers: option("number", integer(1, 1_000_000), "this many callers, each with one request at a time"),
-    rate: option("number", integer(1, 100_000_000), "begin this many requests a second"),
+    rate: option("number", integer(1, 100_000_000), "start this many requests per second"),
     valueSize: optionOr("bytes", integer(0, 1024 * 1024), "256", "the size of a value"),
     keyCount: optionOr("number", integer(1, 100_000_000), "10000", "how many keys are used, in random order"),
-    duration: optionOr("duration", duration, "10s", "how long it is measured"),
-    warmup: optionOr("duration", duration, "1s", "how long it runs before that"),
+    duration: optionOr("duration", duration, "10s", "the duration of the measurement"),
+    warmup: optionOr("duration", duration, "1s", "the warm-up time before the measurement"),
     local: option("nodes", integer(1, localNodesMax), "start a cluster of this many nodes for this run"),
     transport: option(
       "kinds",
       list(",", choice("tcp", "udp")),
-      "with --local: what carries the messages between the nodes, tcp or udp; tcp,udp measures both, one row each",
+      "with --local: the peer transport, tcp or udp; tcp,udp measures both, one row each",
       { defaultText: "tcp" },
     ),
     loss: option(
       "percents",
       list(",", percent(lossPercentMax)),
-      "with --local: let this share of the packets between the nodes be lost, such as 1 or 0,1,5; one row each",
+      "with --local: the percentage of peer packets to drop, such as 1 or 0,1,5; one row each",
     ),
-    check: flag("record what is asked and answered, and verify that it is linearizable; needs --op mixed"),
+    check: flag("record the history and verify that it is linearizable; requires --op mixed"),
   },
   timeLimit: "step",
   examples: [
-    { command: "proa bench --local 3", does: "puts on three nodes of their own" },
+    { command: "proa bench --local 3", does: "puts on a temporary three-node cluster" },
     { command: "proa bench --op get --in-flight 2000 --json", does: "gets from your cluster, for a script" },
-    { command: "proa bench --rate 50000 --duration 1m", does: "how evenly it answers at 50,000 puts a second" },
+    { command: "proa bench --rate 50000 --duration 1m", does: "latency at 50,000 puts per second" },
     { command: "proa bench --callers 128 --connections 8", does: "as 128 threads of an application would" },
-    { command: "proa bench --local 3 --transport tcp,udp --loss 0,1,5", does: "what lost packets cost, as a table" },
-    { command: "proa bench --local 3 --op mixed --key-count 20 --check", does: "whether the answers are right" },
+    {
+      command: "proa bench --local 3 --transport tcp,udp --loss 0,1,5",
+      does: "compare the transports under packet loss",
+    },
+    { command: "proa bench --local 3 --op mixed --key-count 20 --check", does: "check linearizability" },
   ],
   run: async ({ options }, context) => (await import("./run.ts")).runBench(options, context),
 });

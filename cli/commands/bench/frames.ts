@@ -66,7 +66,7 @@ export class FrameMaker {
       if (op === "put" && readResult(reader).status !== "ok")
         throw new CorruptError("a put without a condition failed");
     }
-    if (reader.remaining > 0) throw new CorruptError("more answers than requests");
+    if (reader.remaining > 0) throw new CorruptError("more responses than requests");
   }
 
   private writeRecorded(history: KeyHistory, op: Operation): Recorded {

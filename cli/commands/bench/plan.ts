@@ -54,9 +54,13 @@ const checkedValueBytesMin = 8;
 export function planOf(request: BenchRequest): BenchPlan {
   const { op, consistency, connections, callers, rate, valueSize, keyCount, check } = request;
   refuseTransports(request);
-  if (callers !== undefined && rate !== undefined) throw usageError("bench", "--callers and --rate exclude each other");
+  if (callers !== undefined && rate !== undefined)
+    throw usageError("bench", "--callers and --rate are mutually exclusive");
   if (callers !== undefined && request.inFlight !== undefined) {
-    throw usageError("bench", "--callers and --in-flight exclude each other: each caller has one request in flight");
+    throw usageError(
+      "bench",
+      "--callers and --in-flight are mutually exclusive: each caller has one request in flight",
+    );
   }
   const inFlight = callers ?? request.inFlight ?? (rate === undefined ? inFlightDefault : inFlightDefaultAtRate);
   if (connections > inFlight)
@@ -65,7 +69,7 @@ export function planOf(request: BenchRequest): BenchPlan {
     throw usageError("bench", "--consistency is for gets, and --op put has none");
   if (check && op !== "mixed") throw usageError("bench", "--check needs puts and gets: --op mixed");
   if (check && consistency === "stale")
-    throw usageError("bench", "stale gets promise nothing that --check could verify");
+    throw usageError("bench", "--check cannot verify stale gets, which are not linearizable");
   if (check && keyCount > checkedKeysMax)
     throw usageError("bench", `--check needs a --key-count of at most ${checkedKeysMax}`);
   if (check && valueSize < checkedValueBytesMin) {
@@ -85,12 +89,9 @@ function refuseTransports({ local, transport, loss }: BenchRequest): void {
   ] as const) {
     if (values === undefined) continue;
     if (local === undefined) {
-      throw usageError(
-        "bench",
-        `${name} needs --local: how the nodes of a cluster speak is decided where they are started`,
-      );
+      throw usageError("bench", `${name} needs --local: it cannot be changed on a running cluster`);
     }
-    if (new Set<unknown>(values).size !== values.length) throw usageError("bench", `${name} names something twice`);
+    if (new Set<unknown>(values).size !== values.length) throw usageError("bench", `${name} has a duplicate value`);
   }
-  if (loss !== undefined && local === 1) throw usageError("bench", "a single node sends no packets: --local 3");
+  if (loss !== undefined && local === 1) throw usageError("bench", "a single node has no peer traffic: use --local 3");
 }

@@ -116,7 +116,7 @@ function histogramText(latency: Histogram): string {
 function checkText(check: CheckSummary | null): string {
   if (check === null) return "";
   const { operations, keys, undecided, violations } = check;
-  const left = undecided === 0 ? "" : `, ${grouped(undecided)} of them too entangled to tell`;
+  const left = undecided === 0 ? "" : `, ${grouped(undecided)} of them inconclusive`;
   const verdict = violations.length === 0 ? "linearizable" : "NOT LINEARIZABLE";
   return `\ncheck  ${verdict}: ${grouped(operations)} requests on ${grouped(keys)} keys${left}\n`;
 }

@@ -91,14 +91,14 @@ async function look(
 }
 
 function noLeader(tried: readonly string[]): ProaError {
-  return new ProaError("NO_LEADER", "Cannot run proa bench: no node that answers leads", {
+  return new ProaError("NO_LEADER", "Cannot run proa bench: no leader is reachable", {
     hint: "start a cluster with proa demo, name one with --endpoints, or let proa bench --local 3 start its own",
     tried,
   });
 }
 
 function lostError(reason: string): ProaError {
-  return new ProaError("UNREACHABLE", `Cannot reach the cluster any more: ${reason}`, {
+  return new ProaError("UNREACHABLE", `Lost the connection to the cluster: ${reason}`, {
     hint: "see proa cluster status",
   });
 }

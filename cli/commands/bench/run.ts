@@ -110,22 +110,14 @@ async function firstEnd({ total }: Counters, end: RunEnd): Promise<void> {
 }
 
 function notLinearizable(keys: readonly string[]): ProaError {
-  return new ProaError(
-    "CHECK_FAILED",
-    `Cannot call the answers linearizable: they contradict each other on ${keys.join(", ")}`,
-    {
-      hint: "keep the data directories and logs of all nodes, and report it",
-      applied: "yes",
-    },
-  );
+  return new ProaError("CHECK_FAILED", `Linearizability check failed on ${keys.join(", ")}`, {
+    hint: "keep the data directories and logs of all nodes, and report it",
+    applied: "yes",
+  });
 }
 
 function nothingAnswered(): ProaError {
-  return new ProaError(
-    "READ_TIMEOUT",
-    "Cannot tell how fast the cluster is: nothing was answered while it was measured",
-    {
-      hint: "measure for longer with --duration and --timeout, or see proa cluster status",
-    },
-  );
+  return new ProaError("READ_TIMEOUT", "The benchmark has no result: no request completed during the measurement", {
+    hint: "measure for longer with --duration and --timeout, or see proa cluster status",
+  });
 }

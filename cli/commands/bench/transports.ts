@@ -125,7 +125,7 @@ function proaError(thrown: unknown): ProaError {
 function failureOf(stderr: string): ProaError | null {
   if (stderr === "") return null;
   const error = parseServerError(new TextEncoder().encode(stderr), 500); // it has the same form
-  return error ?? new ProaError("INTERNAL", "Cannot go on: the process that measures failed", { hint: stderr.trim() });
+  return error ?? new ProaError("INTERNAL", "The benchmark process failed", { hint: stderr.trim() });
 }
 
 async function highestTerm(endpoints: readonly string[]): Promise<number> {

@@ -62,7 +62,7 @@ const node = command({
 const client = command({
   path: ["cert", "client"],
   summary: "Issue a client certificate",
-  description: "Its common name is the name of the user, where the cluster has users: see docs/operating/users.md.",
+  description: "If authentication is enabled, the common name is the user name: see docs/operating/users.md.",
   args: { name: required(text, "the user name") },
   options: signing,
   examples: [
@@ -88,7 +88,7 @@ const show = command({
   },
   examples: [
     { command: "proa cert show", does: "all in the directory tls" },
-    { command: "proa cert show 10.0.0.1:5001 --ca tls/ca.crt", does: "what a running node shows" },
+    { command: "proa cert show 10.0.0.1:5001 --ca tls/ca.crt", does: "the certificate of a running node" },
   ],
   run: async ({ args, options }, context) =>
     (await import("./show.ts")).showCertificates(args.certificates, options, context),

@@ -25,12 +25,12 @@ export async function makeAuthorityFiles(
   refuseName(name);
   const made = await writeAuthority({ directory: dir, name, days, isRenewal: renew });
   const next = renew
-    ? `give ${made.cert} to all nodes and clients, then make their certificates anew`
+    ? `distribute ${made.cert} to all nodes and clients, then reissue their certificates`
     : `proa cert node --dir ${quoteWord(dir)} --servers '1,HOST:4001;…'`;
   const lines = [
     `authority    ${name}, until ${dateOf(made.until)}`,
     `certificate  ${made.cert}, for every node and client`,
-    `key          ${made.key}, for proa cert alone: keep it off the nodes`,
+    `key          ${made.key}, only for proa cert: keep it off the nodes`,
     `next         ${next}`,
   ];
   output.confirmation({ name, ...jsonOf(made) }, lines.join("\n"));
@@ -52,15 +52,15 @@ export async function makeNodeFiles(hosts: readonly string[], options: NodeOptio
   const { servers, name } = options;
   const usage = (reason: string): ProaError =>
     new ProaError("USAGE", `Cannot make a certificate for a node: ${reason}`, {
-      hint: "name the hosts of one node, or all nodes with --servers",
+      hint: "specify the hosts of one node, or all nodes with --servers",
     });
   if (servers === undefined) {
     const [first] = hosts;
-    if (first === undefined) throw usage("no host is named");
+    if (first === undefined) throw usage("no host was given");
     return issue([{ name: name ?? first, hosts: hosts.map(checkedHost) }], "node", options, context);
   }
-  if (hosts.length > 0) throw usage("there are hosts beside --servers");
-  if (name !== undefined && servers.length > 1) throw usage("one name is not enough for all of --servers");
+  if (hosts.length > 0) throw usage("hosts cannot be combined with --servers");
+  if (name !== undefined && servers.length > 1) throw usage("the nodes of --servers cannot share one name");
   const plans = servers.map(({ id, replicate, service }) => ({
     name: name ?? `node-${String(id)}`,
     hosts: [replicate.host, service.host],
@@ -112,9 +112,9 @@ function dateOf(until: Date): string {
 function refuseName(name: string): void {
   const problem =
     name.length === 0 || name.length > 64
-      ? "it has to have 1 to 64 characters"
+      ? "it must have 1 to 64 characters"
       : /[/\\\p{Cc}]|^\.|^-/u.test(name)
-        ? "it becomes the name of a file"
+        ? "it must be a valid file name"
         : null;
   if (problem !== null && name !== "")
     throw new ProaError("USAGE", `Cannot use the name ${JSON.stringify(name)}: ${problem}`, {
@@ -122,7 +122,7 @@ function refuseName(name: string): void {
     });
   if (name === "ca" || name === "")
     throw new ProaError("USAGE", `Cannot use the name ${JSON.stringify(name)}`, {
-      hint: "ca is the authority; choose another",
+      hint: "ca is reserved for the CA; choose another name",
     });
 }
 
@@ -132,7 +132,7 @@ function checkedHost(host: string): string {
   if (/^[0-9a-f:]+$/i.test(bare) || /^(?:\*\.)?[A-Za-z0-9]([A-Za-z0-9_.-]*[A-Za-z0-9])?$/.test(bare)) return bare;
   throw new ProaError(
     "USAGE",
-    `Cannot name ${JSON.stringify(host)} in a certificate: it is no host name and no address`,
+    `Cannot use ${JSON.stringify(host)} in a certificate: it is not a host name or an IP address`,
     {
       hint: "write it without scheme and port: db1.example.org, 10.0.0.1",
     },

@@ -42,7 +42,8 @@ export async function showCertificates(
     );
   context.output.result(shown.map(jsonOf), () => shown.map(textOf).join("\n"));
   const [problem] = shown.flatMap((one) => one.problem ?? []);
-  if (problem !== undefined) throw tlsError(problem, { hint: "make another one: proa cert node, proa cert client" });
+  if (problem !== undefined)
+    throw tlsError(problem, { hint: "issue a new certificate with proa cert node or proa cert client" });
 }
 
 function certificatesIn(directory: string): readonly string[] {
@@ -53,7 +54,7 @@ function certificatesIn(directory: string): readonly string[] {
     if (!hasCode(error, "ENOENT")) throw error;
   }
   throw new ProaError("NOT_FOUND", `Cannot show certificates: there are none in ${directory}`, {
-    hint: "name a file or an endpoint; proa cert ca begins with new ones",
+    hint: "specify a file or an endpoint, or create a CA with proa cert ca",
   });
 }
 
@@ -121,7 +122,7 @@ function jsonOf({ source, facts, problem }: Shown): Readonly<Record<string, unkn
 function textOf({ source, facts, problem }: Shown): string {
   const { name, issuer, isAuthority, alternativeNames, until, usages, fingerprint } = facts;
   const use = isAuthority
-    ? "an authority, which signs others"
+    ? "a certificate authority (CA)"
     : usages === null
       ? "anything"
       : usages.includes("server")

@@ -28,35 +28,37 @@ const status = command({
 const events = command({
   path: ["cluster", "events"],
   inSpace: true,
-  summary: "Show what all nodes did: elections, votes, entries, faults",
+  summary: "Show the event timeline: elections, votes, replication, faults",
   description:
-    "One timeline of all nodes, in which no effect stands before its cause, whatever their clocks say. Nodes keep some thousands of events since their start. " +
-    "KINDS are topics (election, log, members, peers, faults, node) or single kinds, which docs/operating/events.md lists.",
+    "Merges the events of all nodes in causal order, even if their clocks differ. Each node keeps its last few " +
+    "thousand events in memory. KINDS are topics (election, log, members, peers, faults, node) or the individual " +
+    "kinds listed in docs/operating/events.md.",
   args: {},
   options: {
-    follow: flag("go on with what happens, until Ctrl-C", "f"),
-    kinds: option("kinds", list(",", text), "only these, with commas between them"),
-    nodes: option("ids", idList, "only what these nodes did: 1,3"),
-    last: option("number", integer(0), "at most so many of those that are kept, the newest"),
-    since: option("duration", duration, "only what happened in this time: 5m"),
+    follow: flag("keep printing new events until Ctrl-C", "f"),
+    kinds: option("kinds", list(",", text), "only these topics or kinds, comma-separated"),
+    nodes: option("ids", idList, "only events of these nodes, such as 1,3"),
+    last: option("number", integer(0), "at most this many past events"),
+    since: option("duration", duration, "only events newer than this, such as 5m"),
   },
   examples: [
-    { command: "proa cluster events", does: "all that the nodes keep" },
-    { command: "proa cluster events --follow --last 0", does: "what happens from now on" },
-    { command: "proa cluster events --kinds election --since 10m", does: "who led, and why no longer" },
+    { command: "proa cluster events", does: "all retained events" },
+    { command: "proa cluster events --follow --last 0", does: "new events only" },
+    { command: "proa cluster events --kinds election --since 10m", does: "leader changes and their causes" },
     { command: "proa cluster events --output jsonl | jq 'select(.kind == \"elected\")'", does: "for scripts" },
   ],
   run: async ({ options }, context) => (await import("./events.ts")).events(options, context),
 });
 
-const plan = flag("only show what would be done, and whether it would be refused");
+const plan = flag("validate and show the change without applying it");
 const nodeId = integer(1, 0xffff_ffff);
 
 const members = command({
   path: ["cluster", "members"],
   summary: "Show the voters, the learners, and where they listen",
   description:
-    "As the leader sees it, or the newest node that answers. Outgoing voters are those that a change in progress leaves out: until its end both majorities decide.",
+    "Shows the leader's view, or that of the most up-to-date reachable node. Outgoing voters are being removed by " +
+    "a change in progress, during which both the old and the new majority must agree.",
   args: {},
   options: {},
   examples: [
@@ -70,19 +72,20 @@ const add = command({
   path: ["cluster", "add"],
   summary: "Add a node: it receives the log, and votes once it has caught up",
   description:
-    "Tells the cluster of the node, waits until it runs and keeps pace, and then promotes it. Start it with: proa node start --id ID --join ENDPOINTS --data DIR. " +
-    "Ids are never used twice. When --timeout is over before it has caught up, it stays a learner, and proa cluster promote goes on.",
+    "Adds the node as a learner, waits until it has caught up, and promotes it. Start the node with: proa node " +
+    "start --id ID --join ENDPOINTS --data DIR. Ids cannot be reused. If --timeout expires first, the node stays a " +
+    "learner: finish with proa cluster promote.",
   args: {
     id: required(nodeId, "an id that was never used in this cluster"),
-    address: required(text, "where the other nodes reach it, host:port"),
-    service: optional(text, "where clients reach it, host:port; its port is the other one + 1000 unless given"),
+    address: required(text, "the peer address, host:port"),
+    service: optional(text, "the client address, host:port; defaults to the peer port + 1000"),
   },
-  options: { learner: flag("leave it a learner: it never votes until proa cluster promote"), plan },
+  options: { learner: flag("keep the node as a non-voting learner until proa cluster promote"), plan },
   examples: [
     { command: "proa cluster add 4 127.0.0.1:4004 --timeout 1m", does: "a fourth voter, given a minute to catch up" },
     {
       command: "proa cluster add 5 10.0.0.5:4001 10.0.0.5:80 --learner",
-      does: "an observer with a service port of your choice",
+      does: "a learner with a custom service port",
     },
   ],
   run: async ({ args, options }, context) => (await import("./members.ts")).add(args, options, context),
@@ -90,24 +93,25 @@ const add = command({
 
 const promote = command({
   path: ["cluster", "promote"],
-  summary: "Let a learner vote, once it has caught up",
-  description: "Waits until it keeps pace with the leader, at most until --timeout.",
+  summary: "Promote a learner to a voter",
+  description: "Waits up to --timeout for the learner to catch up with the leader.",
   args: { id: required(nodeId, "the learner") },
   options: { plan },
-  examples: [{ command: "proa cluster promote 4 --timeout 1m", does: "as soon as it can" }],
+  examples: [{ command: "proa cluster promote 4 --timeout 1m", does: "as soon as it has caught up" }],
   run: async ({ args, options }, context) => (await import("./members.ts")).promote(args.id, options, context),
 });
 
 const remove = command({
   path: ["cluster", "remove"],
-  summary: "Remove a node for good",
+  summary: "Remove a node permanently",
   description:
-    "A voter or a learner, the leader too: it hands over first. Its id is never used again. Refused when the others that answer would be no majority.",
+    "Removes a voter or a learner. A leader transfers leadership first. The id cannot be reused. Fails if the " +
+    "remaining reachable voters would not form a quorum.",
   args: { id: required(nodeId, "the node") },
   options: { plan },
   examples: [
     { command: "proa cluster remove 3 --plan", does: "the quorum before and after" },
-    { command: "proa cluster remove 3", does: "for good" },
+    { command: "proa cluster remove 3", does: "the id 3 cannot be used again" },
   ],
   run: async ({ args, options }, context) => (await import("./members.ts")).remove(args.id, options, context),
 });
@@ -117,17 +121,18 @@ const set = command({
   inSpace: true,
   summary: "Set all voters at once; or show or change the settings of the cluster",
   description:
-    "With ids, exactly those nodes vote afterwards: learners that have caught up come in, voters that are not named leave for good, in one change. " +
-    "Settings stand in the log, so that all nodes go by the same ones. Without arguments it shows them. " +
-    "history_revisions: how many revisions can be read besides the newest. history_bytes: how much memory old versions may take. " +
-    "The leader compacts what is beyond either, as soon as it is a tenth too much, or 1,000 revisions or 4 MiB. " +
-    "backup_to: an absolute directory or s3://BUCKET/PREFIX for scheduled backups, or none. backup_interval: the time between them (1h). backup_keep: how many to keep (24).",
+    "With ids, replaces the voters in one change: listed learners that have caught up are promoted, and unlisted " +
+    "voters are removed permanently. Without arguments, shows the settings, which are replicated to all nodes. " +
+    "history_revisions: how many past revisions to retain. history_bytes: how much memory old versions may take. " +
+    "The leader compacts the history when it exceeds either limit by 10%, 1,000 revisions or 4 MiB. backup_to: an " +
+    "absolute directory or s3://BUCKET/PREFIX for scheduled backups, or none. backup_interval: the time between " +
+    "them (1h). backup_keep: how many to keep (24).",
   args: {
-    settings: rest(text, "ids of nodes, 1,2,4; or NAME=VALUE, any number of them; bytes also as 64KiB, 256MiB, 1GiB"),
+    settings: rest(text, "node ids such as 1,2,4, or NAME=VALUE pairs; sizes accept KiB, MiB and GiB"),
   },
   options: { plan },
   examples: [
-    { command: "proa cluster set 4,5,6 --plan", does: "what it would be to replace all voters by three learners" },
+    { command: "proa cluster set 4,5,6 --plan", does: "preview replacing all voters with three learners" },
     { command: "proa cluster set 4,5,6", does: "in one change" },
     { command: "proa cluster set", does: "shows all settings" },
     { command: "proa cluster set history_revisions=1000", does: "keeps a thousand revisions" },
@@ -141,7 +146,7 @@ const set = command({
       if (space !== null && space !== "default")
         throw new ProaError(
           "USAGE",
-          `Cannot name the voters of the space ${space} so: those are the members of the cluster`,
+          `Cannot set the voters of the space ${space}: this command changes the members of the cluster`,
           {
             hint: `proa space set ${space} --voters ${args.settings.join(",")}; for the cluster: --space default`,
           },
@@ -150,7 +155,7 @@ const set = command({
       return setVoters(args.settings.join(","), options, context);
     }
     if (options.plan)
-      throw new ProaError("USAGE", "Cannot plan a change of settings: --plan goes with ids", {
+      throw new ProaError("USAGE", "Cannot plan a change of settings: --plan applies only to node ids", {
         hint: "proa cluster set 1,2,4 --plan",
       });
     const { set } = await import("./settings.ts");

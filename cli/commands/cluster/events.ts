@@ -70,7 +70,7 @@ function kindsOrError(name: string): readonly EventKind[] {
   if (named.length > 0) return named;
   const suggestion = nearest(name, kindNames);
   const advice = suggestion === null ? `there are ${kindNames.join(", ")}` : `did you mean ${suggestion}?`;
-  throw usageError("cluster events", `there is no kind of event ${JSON.stringify(name)}; ${advice}`);
+  throw usageError("cluster events", `unknown event kind ${JSON.stringify(name)}; ${advice}`);
 }
 
 /** Throws where no node tells anything. */
@@ -80,13 +80,13 @@ async function readAll(cluster: ClusterEvents, context: Context): Promise<void> 
   const { nodes, untold } = cluster.heard;
   if (nodes > 0) return;
   if (untold > 0) {
-    throw new ProaError("UPGRADE_NEEDED", "Cannot show events: no node runs a proa that tells them", {
-      hint: "upgrade the nodes, one after another: proa cluster status --json names their versions",
+    throw new ProaError("UPGRADE_NEEDED", "Cannot show events: all nodes run a version of proa without events", {
+      hint: "upgrade the nodes one at a time; proa cluster status --json shows their versions",
     });
   }
   // Says what is in the way, such as a missing password.
   await clientOf(context).read({ method: "GET", path: "/v1/events?follow=false&last=1", doing: "show events" });
-  throw new ProaError("UNREACHABLE", "Cannot show events: no node told any", { tried: silentLines(found.silent) });
+  throw new ProaError("UNREACHABLE", "Cannot show events: no node reported any", { tried: silentLines(found.silent) });
 }
 
 async function serversOf(context: Context): Promise<readonly EventServer[]> {

@@ -56,7 +56,7 @@ export async function add(
   context: Context,
 ): Promise<void> {
   const [server] = parseServers([String(id), address, ...(service === undefined ? [] : [service])].join(","));
-  if (server === undefined) throw new ProaError("INTERNAL", "Cannot read one address as one");
+  if (server === undefined) throw new ProaError("INTERNAL", "Expected exactly one address");
   const add = { id, replicate: formatHostPort(server.replicate), service: formatHostPort(server.service) };
   if (await isLearner(id, context)) {
     if (learner || plan)
@@ -75,7 +75,7 @@ export async function add(
 /** What was asked for has happened by half. */
 function stillLearner(id: number, { code, message, tried }: ProaError): ProaError {
   const why = code === "NOT_CAUGHT_UP" ? "it is not up, or has not caught up" : message;
-  return new ProaError(code, `Cannot promote node ${String(id)} yet, which is a learner now: ${why}`, {
+  return new ProaError(code, `Cannot promote learner ${String(id)} yet: ${why}`, {
     hint: `start it with proa node start --id ${String(id)} --join ENDPOINTS --data DIR, then: proa cluster promote ${String(id)} --timeout 1m`,
     applied: "yes",
     tried,
@@ -109,7 +109,7 @@ function votersIn(ids: string): readonly number[] {
   } catch (error) {
     if (!(error instanceof InvalidValueError)) throw error;
     throw new ProaError("USAGE", `Cannot set the voters ${ids}: ${error.message}`, {
-      hint: "name each voter once: proa cluster set 1,2,4",
+      hint: "specify each voter once: proa cluster set 1,2,4",
     });
   }
 }
@@ -158,7 +158,7 @@ async function postChange(body: ChangeRequest, doing: string, context: Context):
   });
   const change = parseJson(answer.body);
   if (!isRecord(change))
-    throw new ProaError("INTERNAL", `Cannot read the answer of ${answer.endpoint}`, { applied: "yes" });
+    throw new ProaError("INTERNAL", `Cannot read the response of ${answer.endpoint}`, { applied: "yes" });
   return change as unknown as Change; // our own node's, whose form is a contract
 }
 

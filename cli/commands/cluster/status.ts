@@ -20,7 +20,7 @@ export interface StatusRequest {
 
 export async function status(request: StatusRequest, context: Context): Promise<void> {
   if (request.watch !== undefined) {
-    if (request.check) throw usageError("cluster status", "--check and --watch exclude each other");
+    if (request.check) throw usageError("cluster status", "--check and --watch are mutually exclusive");
     return watch(request.watch, context);
   }
   const found = await look(context);
@@ -119,8 +119,8 @@ function words(name: string): string {
 }
 
 function unreachable({ silent }: Survey, check: boolean): ProaError {
-  return new ProaError(check ? "CHECK_FAILED" : "UNREACHABLE", "Cannot reach the cluster: no endpoint answers", {
-    hint: "start a cluster with proa demo, or name its service ports with --endpoints host:port,…",
+  return new ProaError(check ? "CHECK_FAILED" : "UNREACHABLE", "Cannot reach the cluster: no endpoint responds", {
+    hint: "start a cluster with proa demo, or specify its service ports with --endpoints host:port,…",
     tried: silentLines(silent),
   });
 }

@@ -4,19 +4,19 @@ import { choice, text } from "../../parser/values.ts";
 
 const completion = command({
   path: ["completion"],
-  summary: "Print the script that completes command lines in a shell",
+  summary: "Print a shell completion script",
   description:
-    "Completes commands, options and their values, and from the running cluster keys, ids of leases and ids of nodes: for those the script " +
-    "calls this command with the line that is being typed. A cluster that does not answer holds that up for 150 ms, or for the time of --timeout.",
+    "Completes commands, options and their values. The script also calls this command to complete keys, lease ids " +
+    "and node ids from the running cluster, and waits up to 150 ms (or --timeout) for a response.",
   args: {
     shell: required(choice("bash", "zsh", "fish"), "bash, zsh or fish"),
-    line: rest(text, "what is typed so far, as the script passes it: then its completions are printed"),
+    line: rest(text, "used by the script: the partial command line to complete"),
   },
   options: {},
   examples: [
-    { command: 'eval "$(proa completion bash)"', does: "for this shell; in ~/.bashrc for each" },
+    { command: 'eval "$(proa completion bash)"', does: "for this shell; add it to ~/.bashrc to make it permanent" },
     { command: "source <(proa completion zsh)", does: "in ~/.zshrc, after compinit" },
-    { command: "proa completion fish > ~/.config/fish/completions/proa.fish", does: "for each fish from now on" },
+    { command: "proa completion fish > ~/.config/fish/completions/proa.fish", does: "for all new fish sessions" },
   ],
   timeLimit: "served",
   run: async ({ args }, context) => {

@@ -61,7 +61,7 @@ function optionWords(known: ReturnType<typeof optionsOf>): readonly Suggestion[]
     text: `--${kebabCase(name)}`,
     about: description,
   }));
-  return [...own, { text: "--help", about: "show help for what stands before it" }];
+  return [...own, { text: "--help", about: "show help for the command" }];
 }
 
 /** The next word of every command that begins with `path`. */

@@ -5,8 +5,8 @@ import { text } from "../../parser/values.ts";
 
 const check = command({
   path: ["config", "check"],
-  summary: "Say everything that is wrong with a configuration file",
-  description: "One line for each mistake, with the line of the file. Exits with 2 when there is one.",
+  summary: "Validate a configuration file",
+  description: "Prints each error with its line number. Exits with 2 if the file is invalid.",
   args: { file: required(text, "a TOML file") },
   options: {},
   examples: [
@@ -18,16 +18,17 @@ const check = command({
 
 const print = command({
   path: ["config", "print"],
-  summary: "Show what a node would be started with, and where each setting comes from",
+  summary: "Show a node's effective settings and the source of each",
   description:
-    "Takes the flags of proa node start, looks at the same variables and the same file, and starts nothing. What it prints is a configuration file itself.",
+    "Reads the same flags, variables and file as proa node start, without starting a node. The output is a valid " +
+    "configuration file.",
   args: {},
   options: {
     ...nodeSettingFlags,
     config: option("file", text, "a TOML file", { defaultText: "$PROA_CONFIG" }),
   },
   examples: [
-    { command: "proa config print --config node.toml", does: "the file, completed by variables and defaults" },
+    { command: "proa config print --config node.toml", does: "the file, merged with variables and defaults" },
     { command: "proa config print --id 1 --heartbeat 50ms > node.toml", does: "turn flags into a file" },
   ],
   run: async ({ options }, context) => (await import("./verbs.ts")).printConfig(options, context),
@@ -47,7 +48,7 @@ const example = command({
   summary: "Print a configuration file with every setting",
   args: {},
   options: {},
-  examples: [{ command: "proa config example > node.toml", does: "a file to begin with" }],
+  examples: [{ command: "proa config example > node.toml", does: "a template to edit" }],
   run: async (_input, context) => (await import("./verbs.ts")).printExample(context),
 });
 

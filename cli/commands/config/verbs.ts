@@ -21,7 +21,7 @@ export function checkConfig(path: string, { output }: Context): void {
   if (mistakes.length === 0) return;
   const count = mistakes.length === 1 ? "a mistake" : `${String(mistakes.length)} mistakes`;
   throw new ProaError("USAGE", `Cannot use ${path}: it has ${count}`, {
-    hint: "proa config example prints a file that has none",
+    hint: "proa config example prints a valid file",
   });
 }
 
@@ -51,7 +51,7 @@ export function printSchema({ output }: Context): void {
 
 /** Prints a file with every setting, those with a default commented out. */
 export function printExample({ output }: Context): void {
-  const head = "# A node of proa. A flag wins over a variable, a variable over this file.\n\n";
+  const head = "# proa node configuration. Flags override variables, and variables override this file.\n\n";
   const toml = `${head}${tomlText(settingNames.map(exampleOf))}`;
   output.result({ toml }, () => toml);
 }

@@ -118,7 +118,7 @@ async function ownCertificateOf(context: Context): Promise<Examination["ownCerti
 }
 
 async function refuseOtherPorts({ silent }: Survey): Promise<void> {
-  const error = new ProaError("UNREACHABLE", "Cannot reach the cluster: no endpoint answers", {
+  const error = new ProaError("UNREACHABLE", "Cannot reach the cluster: no endpoint responds", {
     tried: silentLines(silent),
   });
   const explained = await explainedByPorts(error);

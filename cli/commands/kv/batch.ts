@@ -41,7 +41,7 @@ export async function batch({ file, stopOnError }: BatchRequest, context: Contex
       for await (const outcomes of run(client, group)) {
         out(outcomes.map((outcome) => shown(outcome, context)).join(""));
         tally.add(outcomes);
-        const failure = stopOnError ? tally.failure("and nothing after it was run") : null;
+        const failure = stopOnError ? tally.failure("and the remaining lines were skipped") : null;
         if (failure !== null) throw failure;
       }
     }
@@ -109,7 +109,7 @@ function jsonOf(bytes: Uint8Array): unknown {
 /** `put KEY VALUE`, `get KEY` or `del KEY`, with tabs between, as the JSON object that means the same. */
 function fieldsOf(bytes: Uint8Array): unknown {
   const text = utf8Text(bytes);
-  if (text === null) throw invalidLine(`it ${notUtf8}, and write bytes that are no text as \\xNN`);
+  if (text === null) throw invalidLine(`it ${notUtf8}, and write bytes that are not text as \\xNN`);
   if (!text.includes("\t")) return wordsOf(text);
   const [op = "", ...fields] = text.split("\t");
   const names = op === "put" ? ["key", "value"] : ["key"];
@@ -137,16 +137,16 @@ function wordsOf(text: string): unknown {
   const key = jsonBytes("key", escapedField("key", words.next()));
   if (op !== "put" && words.isAtEnd) return { op, ...key };
   if (op !== "put" || words.isAtEnd)
-    throw invalidLine(`${op} takes ${op === "put" ? "a key and a value" : "one key"}: put quotes around blanks`);
+    throw invalidLine(`${op} takes ${op === "put" ? "a key and a value" : "one key"}: put quotes around spaces`);
   return { op, ...key, ...jsonBytes("value", escapedField("value", words.last())) };
 }
 
 /** Quotes belong to a field, except where a spreadsheet has put them around it. */
 function refuseQuotes([key = "", value = ""]: readonly string[]): void {
-  const remedy = "proa kv import reads such a table; a quote that belongs to it is \\x22";
+  const remedy = "use proa kv import for CSV; write a literal quote as \\x22";
   if (/^".*"$/s.test(key)) throw new FieldError(`the key ${key} has quotes around it: ${remedy}`);
   if (/^"(?:[^"]|"")*""(?:[^"]|"")*"$/.test(value) && value !== '""')
-    throw new FieldError(`the value is quoted as spreadsheets do it: ${remedy}`);
+    throw new FieldError(`the value has CSV-style quoting: ${remedy}`);
 }
 
 function invalidLine(reason: string): ProaError {

@@ -63,7 +63,7 @@ const get = command({
   args: { key: optional(text, "the key; omit it with --prefix") },
   options: {
     prefix: prefixOption("all keys with this prefix; without a value, the key argument is the prefix"),
-    raw: flag("write any bytes to a terminal, too"),
+    raw: flag("write raw bytes even to a terminal"),
     rev: option("revision", integer(1), "the value that the key had at this revision"),
     default: option("text", text, "print this if the key does not exist, and exit with 0"),
     consistency,
@@ -73,16 +73,16 @@ const get = command({
     { command: "proa kv get greeting", does: "the value" },
     { command: "proa kv get greeting --json", does: "with its revisions" },
     { command: "proa kv get config/ --prefix", does: "all keys below config/, with their values" },
-    { command: "proa kv get greeting --rev 41", does: "what it was, unless that is compacted (exit 5)" },
+    { command: "proa kv get greeting --rev 41", does: "an earlier value; exit 5 if it is compacted" },
     { command: "proa kv get image > image.png", does: "any bytes" },
     { command: "proa kv get workers --default 4", does: "the value, or 4 if the key is missing" },
     {
       command: "proa kv get greeting --consistency lease",
-      does: "without a round to the other nodes, while clock drift stays within its bound",
+      does: "without a quorum round trip, while clock drift stays within its bound",
     },
     {
       command: "proa kv get greeting --consistency stale -e 127.0.0.1:5002",
-      does: "what one node has applied, without asking others",
+      does: "the local state of one node",
     },
   ],
   run: async ({ args, options }, context) =>
@@ -196,20 +196,20 @@ const batch = command({
   args: {},
   options: {
     file: optionOr("path", pathText, "-", "the input file; - is stdin", "f"),
-    stopOnError: flag("run line by line, and nothing after the first line that fails"),
+    stopOnError: flag("run one line at a time, and stop at the first failure"),
   },
   timeLimit: "step",
   examples: [
     {
       command: "printf 'put\\ta\\t1\\nput\\tb\\t2\\nget\\ta\\n' | proa kv batch",
-      does: "two puts and a get, between tabs",
+      does: "two puts and a get, tab-separated",
     },
     { command: "proa kv batch -f changes.jsonl --json", does: "a result in JSON for every line" },
     {
       command: `echo '{"op":"put","key":"a","value":"1","if_absent":true}' | proa kv batch`,
       does: "with a condition; if_rev works too, and del takes prefix, start and end",
     },
-    { command: "proa kv batch -f steps.jsonl --stop-on-error", does: "each line only if all before it went well" },
+    { command: "proa kv batch -f steps.jsonl --stop-on-error", does: "stop at the first failure" },
   ],
   run: async ({ options }, context) => (await import("./batch.ts")).batch(options, context),
 });
@@ -229,7 +229,7 @@ const history = command({
     keyEncoding,
   },
   examples: [
-    { command: "proa kv history greeting", does: "all that is kept" },
+    { command: "proa kv history greeting", does: "all retained versions" },
     { command: "proa kv history greeting --limit 1", does: "the latest put or delete" },
     { command: "proa kv history greeting --json", does: "with values, versions and revisions" },
   ],

@@ -40,7 +40,7 @@ export async function del(request: DelRequest, context: Context): Promise<void> 
     : deleteRange(client, { ...target, requestId }));
   if (deletion.deleted === 0 && !request.ignoreMissing) {
     throw new ProaError("NOT_FOUND", `Cannot delete ${target.shown}: there is nothing to delete`, {
-      hint: "with --ignore-missing this is no error",
+      hint: "use --ignore-missing to treat this as success",
       revision: deletion.revision,
     });
   }
@@ -69,12 +69,12 @@ type DeletionTarget =
 function deletionTarget(request: DelRequest): DeletionTarget {
   const { key: text, ifRev, keyEncoding: encoding } = request;
   const range = typedRange(request, "del");
-  if (text !== undefined && range !== null) throw usageError("kv del", "a key and a range exclude each other");
+  if (text !== undefined && range !== null) throw usageError("kv del", "a key and a range are mutually exclusive");
   if (text !== undefined) {
     const key = typedKey({ text, encoding, verb: "del" });
     return { kind: "key", key, condition: revisionCondition(ifRev), shown: escapeBytes(key) };
   }
-  if (range === null) throw usageError("kv del", "name a key, --prefix, or --start and --end");
+  if (range === null) throw usageError("kv del", "specify a key, --prefix, or --start and --end");
   if (ifRev !== undefined) throw usageError("kv del", "--if-rev is for one key, not for a range");
   return { kind: "range", range, shown: "the range" };
 }

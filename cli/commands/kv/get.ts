@@ -38,7 +38,7 @@ export async function get(request: GetRequest, context: Context): Promise<void> 
   const { prefix } = request;
   if (prefix !== undefined && request.default !== undefined) throw usageError("kv get", "--default is for one key");
   if (prefix !== undefined) return ls({ ...wholeRange, ...request, prefix }, context);
-  if (request.key === undefined) throw usageError("kv get", "name a key, or --prefix");
+  if (request.key === undefined) throw usageError("kv get", "specify a key, or --prefix");
   const key = typedKey({ text: request.key, encoding: request.keyEncoding, verb: "get" });
   const { value, facts } = await getKey(clientOf(context), {
     key,
@@ -65,8 +65,7 @@ function isPrintable(value: Uint8Array): boolean {
 
 /** What is printed for a key that does not exist: `text`, without revisions. Without a text the error stays. */
 function insteadOfNothing(text: string | undefined) {
-  const value =
-    text === undefined ? null : typedText(text, { cannot: "take the default as it is typed", hint: "leave it out" });
+  const value = text === undefined ? null : typedText(text, { cannot: "read the --default value", hint: "omit it" });
   return (error: unknown): { readonly value: Uint8Array; readonly facts: { readonly default: true } } => {
     if (value === null || !(error instanceof ProaError) || error.code !== "NOT_FOUND") throw error;
     return { value, facts: { default: true } };

@@ -32,8 +32,9 @@ export async function history(request: HistoryRequest, context: Context): Promis
     if (left !== null) left -= page.versions.length;
   } while (below !== null && (left === null || left > 0));
   if (versions.length === 0) {
-    throw new ProaError("NOT_FOUND", `Cannot show a history: ${escapeBytes(key)} has none that can be read`, {
-      hint: `it reaches back to revision ${page.compacted_revision}; how much is kept: proa cluster set`,
+    throw new ProaError("NOT_FOUND", `Cannot show the history: ${escapeBytes(key)} has no retained versions`, {
+      hint:
+        `the history starts at revision ${page.compacted_revision}; proa cluster set shows the retention ` + "settings",
     });
   }
   if (context.output.mode === "jsonl") return out(versions.map((version) => jsonLine(version)).join(""));
@@ -43,7 +44,7 @@ export async function history(request: HistoryRequest, context: Context): Promis
     { ...jsonBytes("key", key), revision, compacted_revision, versions, more, below: below ?? undefined },
     () => versions.map(historyLine).join(""),
   );
-  if (more) context.output.note(`older versions follow: go on with --below ${below}`);
+  if (more) context.output.note(`older versions follow: continue with --below ${below}`);
 }
 
 function historyLine(version: Readonly<Record<string, unknown>>): string {

@@ -231,8 +231,7 @@ function report(
     { imported, skipped, deleted, ...(dropped.lease > 0 && { unleased: dropped.lease }), ...at },
     revision === null ? text : `${text} rev=${String(revision)}`,
   );
-  if (dropped.lease > 0)
-    context.output.note(`${String(dropped.lease)} keys were attached to a lease, and are attached to none here`);
+  if (dropped.lease > 0) context.output.note(`${String(dropped.lease)} keys had a lease, and were imported without it`);
   if (dropped.flags > 0) context.output.note(`${String(dropped.flags)} keys had flags, which proa does not keep`);
 }
 
@@ -275,7 +274,7 @@ function withProgress(error: ProaError, { imported, skipped }: Progress): ProaEr
   if (imported + skipped === 0) return error;
   const { code, message, tried, cause } = error;
   return new ProaError(code, message, {
-    hint: `${String(imported)} keys are imported already: an import may be repeated from the beginning`,
+    hint: `${String(imported)} keys were already imported; it is safe to repeat the import`,
     applied: "unknown",
     tried,
     cause,

@@ -32,7 +32,7 @@ export async function importFromEtcd(request: EtcdImportRequest, context: Contex
       "USAGE",
       `Cannot ${follow ? "follow" : "delete"} with ${dryRun ? "--dry-run" : "--if-absent"}: changes are written as they come`,
       {
-        hint: "import first, then again without it",
+        hint: "run the import first, then repeat it without that option",
       },
     );
   }
@@ -90,7 +90,7 @@ async function followChanges(source: EtcdSource, context: Context): Promise<void
   using client = libraryClient(context);
   let isTold = false;
   const onAway = ({ message }: ProaError): void => {
-    if (!isTold) context.output.note(`${message}; trying again until it works`);
+    if (!isTold) context.output.note(`${message}; retrying`);
     isTold = true;
   };
   for await (const changes of source.changes(onAway)) {

@@ -80,9 +80,9 @@ function sum({
   const next = isNumber ? number + by : 0n;
   if (isNumber && BigInt.asIntN(64, next) === next) return String(next);
   const shown = escapeBytes(counter.value.subarray(0, 40)) + (counter.value.length > 40 ? "…" : "");
-  const reason = isNumber ? `${String(next)} has more than 64 bits` : `its value is no integer: "${shown}"`;
+  const reason = isNumber ? `${String(next)} has more than 64 bits` : `its value is not an integer: "${shown}"`;
   return new ProaError("PRECONDITION_FAILED", `Cannot add to ${shownKey(key)}: ${reason}`, {
-    hint: "write a number first, without blanks or a newline: proa kv put KEY 0",
+    hint: "write a number first, without spaces or a newline: proa kv put KEY 0",
     revision: counter.modRevision,
   });
 }
@@ -131,7 +131,7 @@ function idOfTry(requestId: string, tries: number): string {
 function overtaken(key: Uint8Array, tries: number): ProaError {
   return new ProaError(
     "OVERLOADED",
-    `Cannot add to ${shownKey(key)}: others changed it first, ${String(tries)} times in a row`,
+    `Cannot add to ${shownKey(key)}: the write conflicted with other clients ${String(tries)} times in a row`,
     { hint: "try again, perhaps with a longer --timeout" },
   );
 }

@@ -28,7 +28,7 @@ export interface LsRequest {
 }
 
 export async function ls(request: LsRequest, context: Context): Promise<void> {
-  if (request.values && request.keysOnly) throw usageError("kv ls", "--values and --keys-only exclude each other");
+  if (request.values && request.keysOnly) throw usageError("kv ls", "--values and --keys-only are mutually exclusive");
   if (request.count) return count(request, context);
   const { mode } = context.output;
   const keysOnly = mode === "table" ? !request.values : request.keysOnly;
@@ -44,11 +44,12 @@ export async function ls(request: LsRequest, context: Context): Promise<void> {
   if (mode === "json")
     out(jsonLine({ revision: first?.revision, kvs: collected, more: next !== null, next: next ?? undefined }));
   else if (next !== null && request.depth !== undefined) context.output.note("more may follow: raise --limit");
-  else if (next !== null) context.output.note(`more keys follow: go on with --start '${next}' --key-encoding percent`);
+  else if (next !== null)
+    context.output.note(`more keys follow: continue with --start '${next}' --key-encoding percent`);
 }
 
 async function count(request: LsRequest, context: Context): Promise<void> {
-  if (request.values) throw usageError("kv ls", "--values and --count exclude each other");
+  if (request.values) throw usageError("kv ls", "--values and --count are mutually exclusive");
   let [revision, count] = [0, 0];
   for await (const page of pages(listingOf(request, true), context)) {
     ({ revision } = page);
@@ -120,7 +121,7 @@ export async function* pages(request: Listing, context: Context): AsyncGenerator
     if (left !== null) left -= page.kvs.length;
     if (page.next === null || (left !== null && left <= 0)) return;
     const start = percentDecode(page.next);
-    if (start === null) throw new ProaError("INTERNAL", `Cannot go on listing: ${page.next} is not percent-encoded`);
+    if (start === null) throw new ProaError("INTERNAL", `Cannot continue listing: ${page.next} is not percent-encoded`);
     range = { start, end: range.end };
   }
 }

@@ -22,9 +22,9 @@ export interface PutRequest {
 
 export async function put(request: PutRequest, context: Context): Promise<void> {
   if (request.ifAbsent && request.ifRev !== undefined)
-    throw usageError("kv put", "--if-absent and --if-rev exclude each other");
+    throw usageError("kv put", "--if-absent and --if-rev are mutually exclusive");
   if (request.ttl !== undefined && request.lease !== undefined)
-    throw usageError("kv put", "--ttl and --lease exclude each other");
+    throw usageError("kv put", "--ttl and --lease are mutually exclusive");
   const key = typedKey({ text: request.key, encoding: request.keyEncoding, verb: "put" });
   const condition: Condition = request.ifAbsent ? { kind: "absent" } : revisionCondition(request.ifRev);
   const value = typedValue(request.value);

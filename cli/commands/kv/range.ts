@@ -16,7 +16,7 @@ export interface RangeOptions {
 export function typedRange(request: RangeOptions, verb: string): KeyRange | null {
   const { prefix, start, end, keyEncoding: encoding } = request;
   if (prefix !== undefined && (start !== undefined || end !== undefined)) {
-    throw usageError(`kv ${verb}`, "a prefix excludes --start and --end");
+    throw usageError(`kv ${verb}`, "a prefix cannot be combined with --start and --end");
   }
   if (prefix !== undefined) return prefixRange(typedBound({ text: prefix, encoding, verb }));
   if (start === undefined && end === undefined) return null;

@@ -38,20 +38,20 @@ const watch = command({
   },
   timeLimit: "step",
   examples: [
-    { command: "proa kv watch --prefix config/", does: "what changes below config/ from now on" },
+    { command: "proa kv watch --prefix config/", does: "new changes under config/" },
     {
       command: "proa kv watch greeting --from 1 --count 1",
-      does: "the first change of a key that is kept, or the next one",
+      does: "the oldest retained change of a key, or the next change",
     },
-    { command: "proa kv watch --prefix config/ --initial", does: "what is below config/, then what changes there" },
-    { command: "proa kv watch --prev --output jsonl | jq -c .", does: "JSON, with what was there before" },
+    { command: "proa kv watch --prefix config/ --initial", does: "the keys under config/, then their changes" },
+    { command: "proa kv watch --prev --output jsonl | jq -c .", does: "JSON, with previous values" },
     {
       command: "proa kv watch --prefix jobs/ --only put --cursor ./jobs.cursor --exec './run-job'",
-      does: "a command for each put, at least once each, over restarts",
+      does: "run a command at least once for each put, across restarts",
     },
     {
       command: `proa kv watch app.toml --initial --retries 5 --exec 'install -m 644 "$PROA_VALUE_FILE" /etc/app.toml'`,
-      does: "a file that follows a key, whatever its size",
+      does: "mirror a value of any size to a file",
     },
   ],
   run: async ({ args, options }, context) =>
@@ -126,14 +126,14 @@ const importKeys = command({
       command: "proa kv import --from etcd http://10.0.0.1:2379 --follow",
       does: "a running etcd and its later changes",
     },
-    { command: "proa kv import -f prices.csv --dry-run", does: "what a spreadsheet would write" },
-    { command: `echo '{"key":"a","value":"1"}' | proa kv import --if-absent`, does: "one key, unless it is there" },
+    { command: "proa kv import -f prices.csv --dry-run", does: "a spreadsheet export" },
+    { command: `echo '{"key":"a","value":"1"}' | proa kv import --if-absent`, does: "one key, unless it exists" },
   ],
   run: async ({ args: { path }, options: { prefix, ...options } }, context) => {
     if (path !== undefined && options.file !== "-") throw usageError("kv import", "give either a path or --file");
     const isUrl =
       path !== undefined && path !== "-" && !existsSync(path) && (options.from === "etcd" || /^https?:/.test(path));
-    if (prefix === true && (!isUrl || options.delete)) throw usageError("kv import", "--prefix lacks a prefix");
+    if (prefix === true && (!isUrl || options.delete)) throw usageError("kv import", "--prefix needs a prefix");
     const request = { ...options, prefix: prefix === true ? undefined : prefix };
     if (isUrl ? options.from !== "etcd" : options.follow)
       throw usageError(

@@ -29,9 +29,9 @@ export async function txn({ file, must, requestId }: TxnRequest, context: Contex
   const outcome = await runTxn(clientOf(context), { json: JSON.stringify(body), requestId });
   context.output.result(outcome, () => outcomeText(outcome));
   if (!must || outcome.succeeded) return;
-  throw new ProaError("PRECONDITION_FAILED", "Cannot do what then says: a comparison did not hold, else was done", {
+  throw new ProaError("PRECONDITION_FAILED", "A comparison failed, so the transaction ran its else branch", {
     applied: "yes",
-    hint: "without --must this is no error",
+    hint: "omit --must to treat this as success",
     revision: outcome.revision,
   });
 }
@@ -41,7 +41,7 @@ function jsonOf(text: string): unknown {
   if (reading.ok) {
     const repeated = repeatedName(text);
     if (repeated === null) return reading.value;
-    throw usage(`it has the name ${repeated} twice in one object, which would lose the first`);
+    throw usage(`it has the name ${repeated} twice in one object`);
   }
   throw usage(reading.cause === "syntax" ? `it begins with {, and ${reading.reason}` : reading.reason);
 }
@@ -84,19 +84,19 @@ function comparisonOf(words: LineWords): Fields {
   const first = words.next();
   if (first === "any" || first === "none") {
     const prefix = words.next();
-    if (!words.isAtEnd) throw new FieldError(`only a prefix follows ${first}: one with blanks needs quotes`);
+    if (!words.isAtEnd) throw new FieldError(`expected only a prefix after ${first}; quote a prefix that has spaces`);
     return { ...bytes("prefix", prefix), exists: first === "any" };
   }
   const isEvery = first === "every";
   const target = isEvery ? words.next() : first;
   const key = words.next();
   if (isEvery) {
-    if (!targets.includes(target)) throw new FieldError("it is: if every TARGET PREFIX RELATION OPERAND");
+    if (!targets.includes(target)) throw new FieldError("expected: if every TARGET PREFIX RELATION OPERAND");
     return { ...bytes("prefix", key), ...comparedWith(target, words) };
   }
   if (key === "") throw new FieldError("a comparison is: if TARGET KEY RELATION OPERAND");
   if (target === "exists" || target === "missing") {
-    if (!words.isAtEnd) throw new FieldError(`only a key follows ${target}: one with blanks needs quotes`);
+    if (!words.isAtEnd) throw new FieldError(`expected only a key after ${target}; quote a key that has spaces`);
     return { ...bytes("key", key), exists: target === "exists" };
   }
   if (!targets.includes(target))
@@ -110,7 +110,7 @@ function comparedWith(target: string, words: LineWords): Fields {
   if (!relations.includes(is)) throw new FieldError(`${JSON.stringify(relation)} is not ${relations.join(" or ")}`);
   const operand = words.last();
   if (target === "value") return { target, is, ...bytes("value", operand) };
-  return { target, is, number: numberOf(operand, `${target} is compared with a whole number`) };
+  return { target, is, number: numberOf(operand, `${target} must be compared with an integer`) };
 }
 
 function operationOf(words: LineWords): Fields {
@@ -121,7 +121,7 @@ function operationOf(words: LineWords): Fields {
   const lease = isLeased ? words.next() : "";
   const key = words.next();
   if (isLeased || (op === "put" && key !== "")) {
-    const wrongLease = "it is put-lease ID KEY VALUE, and an id is a number";
+    const wrongLease = "expected put-lease ID KEY VALUE, with a numeric id";
     if (isLeased && key === "") throw new FieldError(wrongLease);
     const hanging = isLeased ? { lease: numberOf(lease, wrongLease) } : {};
     return { op: "put", ...hanging, ...bytes("key", key), ...bytes("value", words.last()) };
@@ -163,7 +163,7 @@ function resultText(result: Fields): string {
       return `range\t${kvs.length}${result["more"] === true ? "+" : ""}\n${lines.join("")}`;
     }
     default:
-      return "left out: the answers are too large together\n";
+      return "omitted: the response exceeds the size limit\n";
   }
 }
 

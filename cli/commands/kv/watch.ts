@@ -36,14 +36,11 @@ export interface WatchRequest {
 export async function watch(request: WatchRequest, context: Context): Promise<void> {
   const selection = selectionOf(request);
   if (request.initial && request.from !== undefined)
-    throw usageError("kv watch", "--initial and --from exclude each other");
+    throw usageError("kv watch", "--initial and --from are mutually exclusive");
   const { timeoutMs } = context.globals;
   const cursor = request.cursor === undefined ? null : new Cursor(request.cursor);
   const timeout = timeoutMs === null ? undefined : AbortSignal.timeout(timeoutMs);
-  const isOver = new ProaError(
-    "WAIT_TIMEOUT",
-    `Cannot go on watching: the ${String(timeoutMs)} ms of --timeout are over`,
-  );
+  const isOver = new ProaError("WAIT_TIMEOUT", `The watch timed out after ${String(timeoutMs)} ms (--timeout)`);
   if (timeoutMs !== null) limitBlocking(context.deadline, isOver); // no signal comes while the reader of a pipe pauses
   const handler = await handlerOf(request, context, timeout);
   using client = libraryClient(context);
@@ -124,7 +121,7 @@ function selectionOf(request: WatchRequest): WatchSelection {
     return range.end === null ? { start: range.start } : { start: range.start, end: range.end };
   }
   if (range !== null) {
-    throw usageError("kv watch", "a key and a range exclude each other");
+    throw usageError("kv watch", "a key and a range are mutually exclusive");
   }
   return { key: typedKey({ text: request.key, encoding: request.keyEncoding, verb: "watch" }) };
 }

@@ -62,6 +62,6 @@ function readCursor(path: string): number | null {
   const revision = object?.["revision"];
   if (typeof revision === "number" && Number.isSafeInteger(revision) && revision >= 0) return revision;
   throw new ProaError("USAGE", `Cannot use ${path} as a cursor: it is not {"revision":N}`, {
-    hint: "name a file that does not exist, or one that an earlier run has written",
+    hint: "specify a file that does not exist, or one that an earlier run has written",
   });
 }

@@ -98,10 +98,10 @@ export class EventHandler {
         const status = await this.runOnce({ command, env, event: files.event });
         if (status === 0) return;
         this.throwIfEnding(); // it ended with us, and does not count as done
-        const failure = `the command ended with ${String(status)} on revision ${String(handled.revision)}`;
+        const failure = `the command exited with ${String(status)} on revision ${String(handled.revision)}`;
         if (tries > retries) {
-          const all = tries === 1 ? "" : `, as in all ${String(tries)} tries`;
-          throw new ProaError("CHECK_FAILED", `Cannot go on: ${failure}${all}`, {
+          const all = tries === 1 ? "" : `, after ${String(tries)} attempts`;
+          throw new ProaError("CHECK_FAILED", `The watch stopped: ${failure}${all}`, {
             hint: `with --cursor the next run begins with this revision${retries === 0 ? "; --retries tries again" : ""}`,
           });
         }
@@ -198,7 +198,7 @@ function doesNotFit(part: {
   readonly revision: number;
 }): ProaError {
   const { name, bytes, event, revision } = part;
-  const reason = bytes.length > variableBytesMax ? `has ${String(bytes.length)} bytes` : "is no text";
+  const reason = bytes.length > variableBytesMax ? `has ${String(bytes.length)} bytes` : "is not text";
   const what = name === "PROA_KEY" ? "key" : "value";
   return new ProaError(
     "CHECK_FAILED",
@@ -214,7 +214,7 @@ function explaining<T>(work: () => T): T {
     const code = errorCode(error);
     if (code === null) throw error;
     throw new ProaError("LOCAL_RESOURCE", `Cannot write an event to ${tmpdir()}: ${code}`, {
-      hint: "make room there, or name another directory: TMPDIR=… proa kv watch …",
+      hint: "free disk space, or use another directory: TMPDIR=… proa kv watch …",
       cause: error,
     });
   }

@@ -15,17 +15,18 @@ const ls = command({
 
 const run = command({
   path: ["lab", "run"],
-  summary: "Run experiments that show how Raft works, on a cluster of their own",
+  summary: "Run Raft experiments on a temporary cluster",
   description:
-    "Each says what it does, shows what the nodes tell meanwhile, asks a question, and checks what it claims: exit 7 when that fails. " +
-    "The three nodes are real processes on free ports, with data in a directory for temporary files (TMPDIR decides which), and are removed afterwards.",
+    "Each experiment prints its steps and the nodes' events, checks the outcome, and asks a study question. Exits " +
+    "with 7 if a check fails. The three nodes are real processes on free ports. Their data is stored in TMPDIR and " +
+    "deleted afterwards.",
   args: { names: rest(text, "names or numbers of experiments, or all") },
   options: {
     step: flag("wait for Enter before each step"),
-    keep: flag("let the cluster run on afterwards, and say how to look at it"),
+    keep: flag("keep the cluster running, and print how to inspect it"),
   },
   examples: [
-    { command: "proa lab run all", does: "all of them, in two minutes" },
+    { command: "proa lab run all", does: "every experiment" },
     { command: "proa lab run leader-dies --step", does: "one, at your own pace" },
     { command: "proa lab run 9 --json | jq .experiments[0].verdict", does: "for scripts" },
   ],

@@ -6,7 +6,7 @@ import { sleep } from "../../../src/lib/sleep.ts";
 
 const loneNode: Experiment = {
   name: "lone-node",
-  title: "A lone node asks for votes again and again, and cannot win",
+  title: "A lone node keeps requesting votes and cannot win",
   question:
     "It needs 2 of 3 votes and has its own. Why must it not lead even if the others stay silent for a day? And why does its term stay the same?",
   shows: electionStory,
@@ -16,9 +16,9 @@ const loneNode: Experiment = {
     const asks = await lab.until(() => {
       const all = lab.all("pre-votes-asked", ({ node }) => node === 1);
       return all.length < 3 ? null : all;
-    }, "node 1 did not ask three times");
+    }, "node 1 did not request pre-votes three times");
     lab.check(lab.all("elected").length === 0, "a node was elected without a majority");
-    return `node 1 asked ${String(asks.length)} times, and nobody was elected`;
+    return `node 1 requested pre-votes ${String(asks.length)} times, and no leader was elected`;
   },
 };
 
@@ -41,7 +41,7 @@ const election: Experiment = {
 
 const join: Experiment = {
   name: "join",
-  title: "A third node starts, and follows the leader that is there",
+  title: "A third node starts and follows the existing leader",
   question: "How does node 3 know whom to follow, and why does it not ask for votes itself?",
   shows: [...electionStory, "entries-sent", "entries-stored", "append-refused", "follower-behind"],
   prepare: async (lab) => {
@@ -65,23 +65,26 @@ const leaderDies: Experiment = {
   run: async (lab) => {
     const dead = await lab.cluster.leader();
     const before = Date.now();
-    await lab.step(`kill node ${String(dead)}, which leads`, () => lab.cluster.kill([dead]));
+    await lab.step(`kill node ${String(dead)}, the leader`, () => lab.cluster.kill([dead]));
     const killedAt = Date.now();
     const { node, term, time } = await lab.event(
       "elected",
       (event) => event.node !== dead,
       "no other node was elected",
     );
-    if (time < before) throw new Disturbed(`node ${String(node)} had taken over before`);
+    if (time < before) throw new Disturbed(`node ${String(node)} had already taken over`);
     const withoutMs = Math.max(0, Math.round(time - killedAt));
-    return `node ${String(node)} leads term ${String(term)}, ${String(withoutMs)} ms after node ${String(dead)} was dead`;
+    return (
+      `node ${String(node)} leads term ${String(term)}, ${String(withoutMs)} ms after node ${String(dead)} ` +
+      "was killed"
+    );
   },
 };
 
 const oldLeader: Experiment = {
   name: "old-leader",
   title: "The old leader comes back, as a follower",
-  question: "Its disk says that it led. What tells it that it no longer does?",
+  question: "The node was the leader when it crashed. How does it learn that it has been replaced?",
   shows: [...electionStory, "entries-sent", "entries-stored", "peer-back"],
   prepare: async (lab) => {
     await threeNodes(lab);
@@ -92,7 +95,7 @@ const oldLeader: Experiment = {
   run: async (lab) => {
     const [old = 0] = lab.cluster.stopped();
     lab.expectOneLeader();
-    await lab.step(`start node ${String(old)}, which led before it was killed`, () => lab.cluster.start([old]));
+    await lab.step(`start node ${String(old)}, the former leader`, () => lab.cluster.start([old]));
     const { facts, term } = await lab.event("leader-followed", ({ node }) => node === old, "it followed no leader");
     return `node ${String(old)} follows node ${String(facts.leader)} in term ${String(term)}`;
   },
@@ -103,7 +106,7 @@ const cutOffMs = 6000;
 
 const cutOffFollower: Experiment = {
   name: "cut-off-follower",
-  title: "A follower is cut off for long, and returns without an election",
+  title: "A partitioned follower rejoins without causing an election",
   question:
     "Without pre-votes it would have raised its term with every election timeout. What would the leader have done when it came back? (thesis §9.6)",
   shows: [...electionStory, "faults-set", "peer-lost", "peer-back", "entries-sent"],
@@ -118,19 +121,24 @@ const cutOffFollower: Experiment = {
     );
     await sleep(cutOffMs);
     await lab.step("heal the links", () => lab.cluster.heal());
-    await lab.event("peer-back", ({ facts }) => facts.peer === follower, `the leader did not hear ${name} again`);
+    await lab.event("peer-back", ({ facts }) => facts.peer === follower, `the leader did not hear from ${name} again`);
     await lab.event("leader-followed", ({ node }) => node === follower, `${name} followed no leader`);
     const raised = lab.all("votes-asked", ({ node }) => node === follower);
     lab.check(raised.length === 0, `${name} began a term of its own`);
     const asks = lab.all("pre-votes-asked", ({ node }) => node === follower).length;
-    return `${name} asked ${String(asks)} times whether it could win, began no term, and node ${String(leader)} leads on`;
+    return (
+      `${name} requested pre-votes ${String(asks)} times without starting a term, and node ${String(leader)} ` +
+      "is still the leader"
+    );
   },
 };
 
 const transfer: Experiment = {
   name: "transfer",
-  title: "Leadership is handed over under load, and no write fails",
-  question: "Why does the old leader stop taking entries before it tells the next one to ask for votes? (thesis §3.10)",
+  title: "Leadership is transferred under load, and no write fails",
+  question:
+    "Why does the old leader stop accepting entries before it tells the target to start an election? (thesis " +
+    "§3.10)",
   shows: [
     "transfer-started",
     "transfer-ordered",
@@ -149,14 +157,14 @@ const transfer: Experiment = {
     try {
       await load.written(100);
       await lab.step(
-        `hand leadership from node ${String(leader)} to node ${String(next)}, while 16 clients write`,
+        `transfer leadership from node ${String(leader)} to node ${String(next)}, while 16 clients write`,
         () => lab.cluster.transfer(next),
       );
       await lab.event("elected", ({ node }) => node === next, `node ${String(next)} did not take over`);
       await load.written(100);
       const { acknowledged, lost } = await load.end();
       lab.check(lost === 0, `${String(lost)} acknowledged writes are lost`);
-      return `node ${String(next)} leads, and all ${String(acknowledged)} writes were acknowledged and are there`;
+      return `node ${String(next)} leads, and all ${String(acknowledged)} writes were acknowledged and stored`;
     } finally {
       load.stop();
     }

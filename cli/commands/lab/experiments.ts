@@ -26,7 +26,7 @@ export const experiments: readonly Experiment[] = [
 /** Those that are named, in the order in which they are; `all` stands for all. */
 export function experimentsNamed(names: readonly string[]): readonly Experiment[] {
   if (names.length === 0)
-    throw usageError("lab run", "no experiment is named", "see proa lab ls, or run all: proa lab run all");
+    throw usageError("lab run", "no experiment was given", "see proa lab ls, or run all: proa lab run all");
   return names.flatMap((typed) => {
     const name = typed.toLowerCase();
     if (name === "all") return experiments;

@@ -70,7 +70,7 @@ export class Lab {
     if (!this.isSteady) return;
     const hasLostLeader = this.all("stepped-down", ({ facts }) => facts.role === "leader").length > 0;
     if (hasLostLeader || this.all("elected").length > 0)
-      throw new Disturbed("the leader was too late for the others, so that there was an election");
+      throw new Disturbed("late heartbeats caused an unplanned election");
   }
 
   /** Lets what has just happened be told. */

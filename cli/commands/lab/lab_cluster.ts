@@ -87,7 +87,7 @@ export class LabCluster {
     const failure = failures.find((one): one is StartFailure => one !== null);
     if (failure === undefined || this.removed) return;
     throw new ProaError("LOCAL_RESOURCE", `Cannot start node ${String(failure.id)} of the lab: it ${failure.reason}`, {
-      hint: "see what its log says",
+      hint: "check the node's log",
       tried: failure.log,
     });
   }
@@ -124,7 +124,7 @@ export class LabCluster {
       return ready.every(Boolean) ? leaderOf(await this.cluster.states()) : null;
     });
     if (found !== null) return found;
-    throw new ProaError("NO_LEADER", `Cannot begin: the nodes of the lab found no leader in ${patienceMs / 1000} s`, {
+    throw new ProaError("NO_LEADER", `Cannot start the lab: no leader was elected within ${patienceMs / 1000} s`, {
       hint: "the machine may be too busy: try again",
     });
   }

@@ -6,7 +6,7 @@ import { ProaError } from "../../../src/lib/errors.ts";
 const replicate: Experiment = {
   name: "replicate",
   title: "A put is replicated, committed and applied",
-  question: "At which of these lines may the client be told that its put is done?",
+  question: "After which of these events can the put be acknowledged to the client?",
   shows: entryStory,
   prepare: threeNodes,
   run: async (lab) => {
@@ -44,7 +44,7 @@ const missedPuts = 5;
 
 const catchUp: Experiment = {
   name: "catch-up",
-  title: "A node that was away gets all that it missed in one message",
+  title: "A restarted node catches up in one message",
   question: "How does the leader know where to begin, and what if the two logs differed there? (§5.3)",
   shows: ["started", "leader-followed", "peer-back", ...entryStory],
   prepare: threeNodes,
@@ -85,7 +85,7 @@ const cutOffLeader: Experiment = {
   run: async (lab) => {
     const old = await lab.cluster.leader();
     const name = `node ${String(old)}`;
-    await lab.step(`cut ${name}, which leads, off from the others`, () => lab.cluster.cutOff(old));
+    await lab.step(`cut ${name}, the leader, off from the others`, () => lab.cluster.cutOff(old));
     const answer = await lab.step(`put lonely yes, at ${name}`, () => outcomeOf(lab.cluster.put(old, "lonely", "yes")));
     if (answer === "refused") throw new Disturbed(`${name} had noticed the cut before the put came`);
     lab.check(answer === "unknown", `${name} acknowledged a write that no majority has`);
@@ -123,7 +123,7 @@ const keysKept = 50;
 const restartAll: Experiment = {
   name: "restart-all",
   title: "All nodes are killed and started again, and nothing is lost",
-  question: "What has to be on disk before a node answers, besides the entries? (figure 2)",
+  question: "What has to be on disk before a node responds, besides the entries? (figure 2)",
   shows: electionStory,
   prepare: threeNodes,
   run: async (lab) => {
@@ -136,7 +136,7 @@ const restartAll: Experiment = {
     const found = await lab.step("get all keys", () => Promise.all(keys.map((key) => lab.cluster.client.get(key))));
     const missing = found.filter((answer) => answer === null).length;
     lab.check(missing === 0, `${String(missing)} acknowledged keys are lost`);
-    return `all ${String(keysKept)} keys are there`;
+    return `all ${String(keysKept)} keys are present`;
   },
 };
 

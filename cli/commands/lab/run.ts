@@ -42,7 +42,7 @@ export async function runLab(request: LabRequest, context: Context): Promise<voi
     const reports = await end.before(runAll(chosen, { lab, request, context }));
     if (reports === null) {
       if (end.isSignalled) return;
-      throw new ProaError("WAIT_TIMEOUT", "Cannot go on with the lab: the time of --timeout is over");
+      throw new ProaError("WAIT_TIMEOUT", "The lab timed out (--timeout)");
     }
     isKept = request.keep;
     if (context.output.mode === "json")

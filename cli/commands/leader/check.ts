@@ -22,9 +22,9 @@ export async function checkLeader(node: number | undefined, context: Context): P
   const leader = knownLeader(reports)?.leader ?? null;
   const isElsewhere = leader !== null && leader !== node && !ours.some(({ report }) => report?.node_id === leader);
   if (ours.length === 0 && (node === undefined || !isElsewhere)) {
-    const reason = node === undefined ? "no node answers here" : "it does not answer";
+    const reason = node === undefined ? "no local node responds" : "it does not respond";
     throw new ProaError("UNREACHABLE", `Cannot tell whether ${subject} leads: ${reason}`, {
-      hint: "start it, or name its service port with --endpoints, or its id with --node",
+      hint: "start it, or specify its service port with --endpoints, or its id with --node",
       tried: replies.flatMap(({ endpoint, report, reason }) => (report === null ? [`${endpoint}: ${reason}`] : [])),
     });
   }
@@ -36,8 +36,8 @@ export async function checkLeader(node: number | undefined, context: Context): P
     context.output.confirmation({ leader: id, term, service }, text);
     return;
   }
-  const reason = isElsewhere ? `node ${String(leader)} leads` : "a majority confirms no leader";
-  throw new ProaError("CHECK_FAILED", `Cannot say that ${subject} leads: ${reason}`, {
+  const reason = isElsewhere ? `node ${String(leader)} leads` : "no leader is confirmed by a majority";
+  throw new ProaError("CHECK_FAILED", `Cannot confirm that ${subject} leads: ${reason}`, {
     hint: "see all nodes: proa cluster status",
   });
 }

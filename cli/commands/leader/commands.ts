@@ -7,10 +7,11 @@ const show = command({
   inSpace: true,
   summary: "Show the leader",
   description:
-    "Asks all nodes, and needs no quorum. Exits with 3 when no node knows a leader. " +
-    "--check is for jobs that one machine is to do: 0 where the node on this machine leads and a majority confirms it, 7 where it does not, 3 where no node answers here. " +
-    "On this machine is a node that answers at a loopback address or at one of this machine's own addresses, among --endpoints and the service ports of the cluster; where that is not so, name it with --node. " +
-    "Leadership can move while the job runs: what must never run twice at once needs proa lock.",
+    "Queries all nodes and needs no quorum. Exits with 3 if no node knows a leader. Use --check for jobs that " +
+    "should run on one machine: it exits with 0 if a majority confirms the local node as leader, 7 if not, and 3 " +
+    "if no local node responds. The local node is the endpoint or member with a loopback address or an address of " +
+    "this machine; --node selects another. Leadership can move while a job runs, so use proa lock for mutual " +
+    "exclusion.",
   args: {},
   options: {
     check: flag("exit with 7 unless the node on this machine leads"),
@@ -27,12 +28,13 @@ const show = command({
 const transfer = command({
   path: ["leader", "transfer"],
   inSpace: true,
-  summary: "Hand leadership over",
+  summary: "Transfer leadership to another node",
   description:
-    "Returns when the new leader is known, and at once when that node leads already. Writes are refused or wait for the few milliseconds in between; none is lost.",
+    "Returns when the new leader is known, or immediately if the target is already the leader. Writes wait or are " +
+    "rejected during the transfer, which takes a few milliseconds. No acknowledged write is lost.",
   args: {},
   options: {
-    to: option("id", integer(1), "the node that is to lead", { defaultText: "the most caught-up one" }),
+    to: option("id", integer(1), "the target node", { defaultText: "the most caught-up one" }),
   },
   examples: [
     { command: "proa leader transfer --to 3", does: "to node 3" },

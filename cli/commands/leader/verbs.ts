@@ -28,11 +28,11 @@ export async function show({ check, node }: ShowRequest, context: Context): Prom
   }
   throw new ProaError(
     reports.length === 0 ? "UNREACHABLE" : "NO_LEADER",
-    `Cannot show the leader: ${reports.length === 0 ? "no endpoint answers" : "no node knows one"}`,
+    `Cannot show the leader: ${reports.length === 0 ? "no endpoint responds" : "no node knows one"}`,
     {
       hint:
         reports.length === 0
-          ? "start a cluster with proa demo, or name its service ports with --endpoints"
+          ? "start a cluster with proa demo, or specify its service ports with --endpoints"
           : "wait for it: proa wait leader",
       tried: [...silentLines(silent), ...roleLines(reports)],
     },
@@ -66,7 +66,7 @@ async function postTransfer(to: number | undefined, context: Context): Promise<R
   });
   const done = parseJson(answer.body);
   if (isRecord(done)) return done;
-  throw new ProaError("INTERNAL", `Cannot read the answer of ${answer.endpoint}`, { applied: "yes" });
+  throw new ProaError("INTERNAL", `Cannot read the response of ${answer.endpoint}`, { applied: "yes" });
 }
 
 /** The pause between two looks, and with less time left than this nodes would have no time to answer another. Milliseconds. */

@@ -32,7 +32,7 @@ export async function keepalive(
 }
 
 function neverRenewed(id: number): ProaError {
-  return new ProaError("UNREACHABLE", `Cannot renew lease ${id}: no node answered in the time of --timeout`, {
+  return new ProaError("UNREACHABLE", `Cannot renew lease ${id}: no node responded within --timeout`, {
     hint: "see which nodes serve: proa cluster status",
     applied: "unknown",
   });

@@ -87,7 +87,7 @@ async function release(lock: Lock, context: Context): Promise<void> {
     await lock.release();
   } catch (error) {
     if (!(error instanceof ProaError)) throw error;
-    context.output.note(`the lock ${lock.name} goes with its lease, for it could not be released: ${error.message}`);
+    context.output.note(`could not release the lock ${lock.name}, which will expire with its lease: ${error.message}`);
   }
 }
 

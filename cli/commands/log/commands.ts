@@ -2,20 +2,20 @@
 import { command, option, required } from "../../parser/command.ts";
 import { integer, text } from "../../parser/values.ts";
 
-const directory = required(text, "the data directory of a node that does not run");
+const directory = required(text, "the data directory of a stopped node");
 
 const show = command({
   path: ["log", "show"],
   inSpace: true,
   summary: "Print the log of a node as it is on disk",
   description:
-    "An entry a line: index, term, kind, bytes, and its commands. A damaged entry is shown as such, and the rest is read on. " +
-    "Works on a copy and never writes to the directory. While the node runs its log changes under the reader: then the command is refused (exit 9).",
+    "Prints one entry per line: index, term, kind, size and commands. Corrupt entries are marked, and reading " +
+    "continues. Works on a copy and never writes to the directory. Exits with 9 if the node is running.",
   args: { directory },
   options: {
-    from: option("index", integer(1), "from this entry on"),
-    to: option("index", integer(1), "up to this entry, it included"),
-    limit: option("number", integer(1), "at most so many entries; a note says when there are more"),
+    from: option("index", integer(1), "the first index"),
+    to: option("index", integer(1), "the last index, inclusive"),
+    limit: option("number", integer(1), "at most this many entries; a note says when there are more"),
   },
   examples: [
     { command: "proa log show ./n1", does: "every entry" },
@@ -27,28 +27,29 @@ const show = command({
 
 const verify = command({
   path: ["log", "verify"],
-  summary: "Check the data directory of a node, and change nothing",
+  summary: "Verify a node's data directory without changing it",
   description:
-    "Reads everything: checksums, gaps, terms, term and vote, identity, snapshots, and the write-ahead log. " +
-    "Exits with 7 when something is wrong, and names all of it. The node must not run (else exit 9).",
+    "Checks checksums, gaps, terms, the stored term and vote, identity, snapshots and the write-ahead log. Lists " +
+    "all problems, and exits with 7 if there are any. Exits with 9 if the node is running.",
   args: { directory },
   options: {},
   examples: [
     { command: "proa log verify ./n1", does: "before a node is started on a disk that was repaired" },
-    { command: "proa log verify ./n1 --json | jq -r '.problems[]'", does: "what is wrong, a line each" },
+    { command: "proa log verify ./n1 --json | jq -r '.problems[]'", does: "one problem per line" },
   ],
   run: async ({ args }, context) => (await import("./verbs.ts")).verifyLog(args, context),
 });
 
-const other = required(text, "that of another node of the same cluster");
+const other = required(text, "the data directory of another node of the same cluster");
 
 const diff = command({
   path: ["log", "diff"],
   inSpace: true,
-  summary: "Say where the logs of two nodes part, and which of them is right",
+  summary: "Find where the logs of two nodes diverge, and which is correct",
   description:
-    "Compares entry by entry what both have. Right is the log whose entry is known to be committed; where neither is, the one that wins an election is likely to be. " +
-    "Exits with 7 when the logs part, and with 0 when one only goes on after the end of the other. Changes nothing; the nodes must not run (else exit 9).",
+    "Compares the entries that both logs hold. The correct log is the one whose entry is known to be committed; " +
+    "failing that, it is probably the log that would win an election. Exits with 7 if the logs diverge, and with 0 " +
+    "if one merely extends the other. Changes nothing. Exits with 9 if either node is running.",
   args: { directory, other },
   options: {},
   examples: [

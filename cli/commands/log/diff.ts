@@ -89,7 +89,7 @@ function compare(sides: readonly [Side, Side], { output }: Context): void {
     return lines.map((line) => `${line}\n`).join("");
   });
   if (parting === null) return;
-  throw new ProaError("CHECK_FAILED", `Cannot call these logs the same: they part at entry ${parting.index}`, {
+  throw new ProaError("CHECK_FAILED", `The logs diverge at entry ${parting.index}`, {
     hint: hintFor(verdict, sides, parting),
   });
 }
@@ -100,7 +100,7 @@ function refuseStrangers(directories: readonly [string, string]): void {
   throw new ProaError(
     "DATA_FOREIGN",
     `Cannot compare the logs in ${directories.join(" and ")}: they belong to different clusters`,
-    { hint: "name directories of nodes of one cluster" },
+    { hint: "specify directories of nodes of one cluster" },
   );
 }
 
@@ -143,16 +143,24 @@ function isSame({ entry: a }: InspectedEntry, { entry: b }: InspectedEntry): boo
 function verdictOnParting(sides: readonly [Side, Side], { index, entries }: Parting): Verdict {
   const whole = entries.map(({ entry }) => entry !== null);
   if (whole[0] !== whole[1]) {
-    return { right: whole[0] === true ? 0 : 1, certain: true, reason: "since the entry of the other is damaged" };
+    return { right: whole[0] === true ? 0 : 1, certain: true, reason: "because the other node's entry is damaged" };
   }
   if (whole[0] !== true) return { right: null, certain: false, reason: "both entries are damaged" };
   const [left, right] = sides.map(({ committed }) => committed >= index);
   if (left && right)
-    return { right: null, certain: false, reason: "both entries are noted as committed, which must never be" };
+    return {
+      right: null,
+      certain: false,
+      reason: "both entries are marked as committed, which violates Raft's safety",
+    };
   if (left || right) return { right: left ? 0 : 1, certain: true, reason: "whose entry is committed" };
   const newer = newerOf(sides);
   if (newer === null)
-    return { right: null, certain: false, reason: "neither entry is known to be committed, and both logs end alike" };
+    return {
+      right: null,
+      certain: false,
+      reason: "neither entry is known to be committed, and both logs end at the same index and term",
+    };
   const { lastTerm } = sides[newer];
   const reason = `whose log wins an election between the two: it ends at ${sides[newer].last} in term ${lastTerm}; neither entry is known to be committed`;
   return { right: newer, certain: false, reason };
@@ -164,7 +172,7 @@ function verdictOnEnds(
   { from, to }: { readonly from: Index; readonly to: Index },
 ): Verdict {
   const longer = sides[0].last === sides[1].last ? null : sides[0].last > sides[1].last ? 0 : 1;
-  if (longer === null) return { right: null, certain: true, reason: "there is nothing to decide: both end alike" };
+  if (longer === null) return { right: null, certain: true, reason: "both logs end at the same entry" };
   const missing = sides[longer].last - to;
   const gap = from > to ? `, and begins at ${from}, after the end of the other` : "";
   return { right: longer, certain: true, reason: `which has ${missing} more${gap}` };
@@ -181,7 +189,7 @@ function hintFor({ right, certain }: Verdict, sides: readonly [Side, Side], { in
   const other = sides[right === 0 ? 1 : 0];
   if (entries[right === 0 ? 1 : 0].entry === null)
     return "replace the node with the damaged log by one with a new id and an empty directory";
-  const leaves = `node ${other.nodeId ?? "?"} drops its entries from ${index} on when the leader sends it others`;
+  const leaves = `node ${other.nodeId ?? "?"} drops its entries from ${index} on when the leader sends replacements`;
   return certain
     ? `start the nodes: ${leaves}`
     : `compare with the log of a third node; if it has the same as ${sides[right].directory}, ${leaves}`;

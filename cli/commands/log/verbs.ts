@@ -34,7 +34,7 @@ export function showLog(request: ShowRequest, { runtime, output, globals }: Cont
     }
     if (output.mode === "table") out(lineOf(last, ["INDEX", "TERM", "KIND", "BYTES", "CONTENT"]));
     for (const place of places) out(output.mode === "jsonl" ? jsonLine(jsonOf(place)) : lineOf(last, cellsOf(place)));
-    if (to < end) output.note(`${end - to} more entries, to ${end}: go on with --from ${to + 1}`);
+    if (to < end) output.note(`${end - to} more entries, to ${end}: continue with --from ${to + 1}`);
   });
 }
 

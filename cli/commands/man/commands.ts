@@ -6,9 +6,9 @@ const man = command({
   path: ["man"],
   summary: "Print a manual page, or write all of them",
   description:
-    "The pages say what proa help says, in the form that man reads. With --dir there is a file for each command, such as proa-kv-put.1.",
-  args: { command: rest(text, "whose page to print: its words, such as kv put (default: that of proa)") },
-  options: { dir: option("directory", text, "write all pages to this directory, made when it does not exist") },
+    "The pages contain the text of proa help in man format. --dir writes one file per command, such as proa-kv-put.1.",
+  args: { command: rest(text, "the command, such as kv put (default: the main page)") },
+  options: { dir: option("directory", text, "write all pages to this directory, created if missing") },
   examples: [
     { command: "proa man kv put | man -l -", does: "read one page" },
     { command: "proa man --dir ~/.local/share/man/man1", does: "then man proa-kv-put finds them" },

@@ -46,12 +46,12 @@ function rootSections(commands: readonly CommandOutline[]): readonly Section[] {
   });
   const variables = Object.keys(globalOptions).flatMap((name): readonly Row[] => {
     const variable = environmentTwin(name);
-    return variable === null ? [] : [[variable, `stands for --${name}, which wins over it`]];
+    return variable === null ? [] : [[variable, `the default for --${name}`]];
   });
   return [
     ["SYNOPSIS", line("proa <command> [arguments] [options]")],
     ["COMMANDS", listed.join("\n")],
-    ["GLOBAL OPTIONS", `They stand before or after the command.\n${rows(globalRows())}`],
+    ["GLOBAL OPTIONS", `Global options can appear before or after the command.\n${rows(globalRows())}`],
     ["EXIT STATUS", rows(exitStatus)],
     ["ENVIRONMENT", rows(variables)],
   ];
@@ -66,10 +66,10 @@ const exitStatus: readonly Row[] = [
   ["4", "outcome unknown"],
   ["5", "key or object not found"],
   ["6", "precondition failed"],
-  ["7", "a check says no"],
+  ["7", "a check failed"],
   ["8", "not authorised"],
   ["9", "local resource: port busy, data directory locked, disk full"],
-  ["124", "the time was over"],
+  ["124", "timed out"],
 ];
 
 function sectionsOf(command: CommandOutline, commands: readonly CommandOutline[]): readonly Section[] {

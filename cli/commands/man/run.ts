@@ -18,7 +18,7 @@ export function printPage(words: readonly string[], { commands }: Context): void
 }
 
 export function writePages(directory: string, words: readonly string[], { commands, output }: Context): void {
-  if (words.length > 0) throw usageError("man", "--dir takes all pages, and no command");
+  if (words.length > 0) throw usageError("man", "--dir writes all pages and cannot be combined with a command");
   const pages = manualPages(commands, productVersion);
   try {
     mkdirSync(directory, { recursive: true });
@@ -26,7 +26,7 @@ export function writePages(directory: string, words: readonly string[], { comman
   } catch (error) {
     const code = errorCode(error);
     if (code === null) throw error;
-    const hint = "choose a directory that you may write to";
+    const hint = "choose a writable directory";
     throw new ProaError("LOCAL_RESOURCE", `Cannot write manual pages to ${directory}: ${code}`, { hint, cause: error });
   }
   output.result({ directory, pages: pages.size }, () => `wrote ${pages.size} pages to ${directory}\n`);

@@ -15,7 +15,7 @@ const data = option("directory", pathText, "the data directory of the node", {
 
 const start = command({
   path: ["node", "start"],
-  summary: "Run a node in the foreground until it is told to stop",
+  summary: "Run a node in the foreground",
   description:
     "Without flags, runs one durable node on loopback. --init creates a cluster with TLS and users, which other hosts join with --join and --token. " +
     "Alternatively, start all nodes with the same --servers. The node logs to stderr, shuts down gracefully on SIGTERM and SIGINT, and reloads on SIGHUP. " +
@@ -31,9 +31,9 @@ const start = command({
     allowFaults: option(
       "directory",
       pathText,
-      "break links to other nodes as this directory says, for tests; see docs/guides/faults.md",
+      "enable fault injection for tests, controlled by this directory; see docs/guides/faults.md",
     ),
-    exitWithParent: flag("end when stdin ends, as it does when the process that started this one is gone"),
+    exitWithParent: flag("exit when stdin closes, for example when the parent process dies"),
   },
   timeLimit: "served",
   examples: [
@@ -58,26 +58,26 @@ const start = command({
     },
     {
       command: "proa node start --data ./n1",
-      does: "a node that has run before: its directory says which it is, and where the others are",
+      does: "restart a node; its id and peers are read from the data directory",
     },
-    { command: "proa node start --config node.toml --id 2", does: "one file for all nodes, but for what differs" },
+    { command: "proa node start --config node.toml --id 2", does: "a shared file, with flags for per-node settings" },
   ],
   run: async ({ options }, context) => (await import("./start.ts")).startNodeWith(options, context),
 });
 
 const stop = command({
   path: ["node", "stop"],
-  summary: "End the node that serves a data directory, and wait until it is gone",
+  summary: "Stop the node that uses a data directory, and wait for it to exit",
   description: "Exits with 5 when no node runs there.",
   args: {},
   options: {
     data,
-    force: flag("end it at once, as a power cut would (SIGKILL)"),
+    force: flag("kill the node immediately (SIGKILL)"),
   },
   timeLimit: "step",
   examples: [
     { command: "proa node stop --data ./n1", does: "in order" },
-    { command: "proa node stop --data ./n1 --force", does: "when it does not react" },
+    { command: "proa node stop --data ./n1 --force", does: "for an unresponsive node" },
   ],
   run: async ({ options }, context) => (await import("./verbs.ts")).stopNodeOf(options, context),
 });
@@ -85,36 +85,37 @@ const stop = command({
 const status = command({
   path: ["node", "status"],
   inSpace: true,
-  summary: "Show what one node says about itself",
-  description:
-    "Asks the first endpoint, or the node that serves a data directory, and no other node. Needs neither leader nor quorum.",
+  summary: "Show the status of one node",
+  description: "Queries only the first endpoint, or the node that uses a data directory. Needs no leader or quorum.",
   args: {},
   options: {
     data: option("directory", text, "ask the node that serves this data directory"),
   },
   examples: [
     { command: "proa node status -e 127.0.0.1:5002", does: "one node by its service port" },
-    { command: "proa node status --data ./n1 --json", does: "one node by its data, for a script" },
+    { command: "proa node status --data ./n1 --json", does: "one node by its data directory, for a script" },
   ],
   run: async ({ options }, context) => (await import("./verbs.ts")).showNode(options, context),
 });
 
 const recover = command({
   path: ["node", "recover"],
-  summary: "Make a new cluster of one node from what a survivor has, when a majority is lost for good",
+  summary: "Recover from permanent quorum loss as a new single-node cluster",
   description:
-    "Reads the newest snapshot and the whole log of a node that is stopped, says what may be lost, and asks before it changes anything. The new cluster has an id of its own, so " +
-    "that no node of the old one takes part in it. The old directory stays as it is, under the name that is printed. What is damaged is named, and everything before it is recovered. " +
-    "Without a terminal to ask on, and with --json, --yes is needed: else nothing is changed, and the command exits with 2. The other nodes join the new cluster with empty directories and new ids.",
+    "Reads the newest snapshot and the log of a stopped node, reports what may be lost, and asks for confirmation. " +
+    "The new cluster gets a new id, so nodes of the old cluster cannot join it. The old directory is kept under " +
+    "the printed name. If the log is corrupt, the corruption is reported and everything before it is recovered. " +
+    "Without a terminal, or with --json, --yes is required; otherwise the command changes nothing and exits with " +
+    "2. Add the other nodes with empty directories and new ids.",
   args: {},
   options: {
     data: needed("data", "directory", pathText, "the data directory of the survivor"),
     servers: option(
       "list",
       parseServers,
-      "where the node listens from now on, as 'id,host:replicate[,host:service]', of which other nodes are left out; default: where it did",
+      "the node's new addresses, as 'id,host:replicate[,host:service]'; other nodes are ignored; default: unchanged",
     ),
-    yes: flag("do it without asking, whatever may be lost", "y"),
+    yes: flag("skip the confirmation, even if data may be lost", "y"),
   },
   examples: [
     { command: "proa node recover --data ./n3", does: "see what may be lost, and decide" },
@@ -163,7 +164,7 @@ function needed<T>(name: string, placeholder: string, parse: Parse<T>, descripti
   const read = (texts: readonly string[]): T => {
     const value = spec.read(texts);
     if (value !== undefined) return value;
-    throw new ProaError("USAGE", `Cannot do this without --${name}`, {
+    throw new ProaError("USAGE", `--${name} is required`, {
       hint: `add --${name} <${placeholder}>: ${description}`,
     });
   };

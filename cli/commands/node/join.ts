@@ -44,8 +44,8 @@ export async function runningCluster(
   const { cluster, cluster_id: clusterId, servers, members } = status;
   if (known === null) refuseForgotten(id, members, data);
   else if (known.clusterId !== clusterId) {
-    throw new ProaError("DATA_FOREIGN", `Cannot join the cluster "${cluster}": ${data} belongs to another one`, {
-      hint: "name nodes of the cluster that it belongs to, or give this node a directory of its own",
+    throw new ProaError("DATA_FOREIGN", `Cannot join the cluster "${cluster}": ${data} belongs to another cluster`, {
+      hint: "join the cluster that the directory belongs to, or use an empty directory",
     });
   }
   return { cluster, clusterId, servers };
@@ -88,9 +88,9 @@ export async function statusOf(endpoints: readonly string[], clusterKeyFile: str
   const status = joinMembers.safeParse(parseJson(body)).data;
   const refuse = (reason: string): ProaError =>
     new ProaError("UNREACHABLE", `Cannot join the cluster: ${endpoint} ${reason}`, {
-      hint: "name service ports of running nodes with --join host:port,…",
+      hint: "specify service ports of running nodes with --join host:port,…",
     });
-  if (status === undefined) throw refuse("is no node of proa");
+  if (status === undefined) throw refuse("is not a proa node");
   if (status.removed) throw refuse("has left the cluster, and does not know its present members");
   return status;
 }
@@ -98,14 +98,18 @@ export async function statusOf(endpoints: readonly string[], clusterKeyFile: str
 function refuseForgotten(id: number, { voters, outgoing, retired }: Status["members"], data: string): void {
   const hint = `add it under an id that was never used: proa cluster add NEW_ID host:port`;
   if (retired.includes(id)) {
-    throw new ProaError("DATA_FOREIGN", `Cannot join as node ${String(id)}: that node has left the cluster for good`, {
-      hint,
-    });
+    throw new ProaError(
+      "DATA_FOREIGN",
+      `Cannot join as node ${String(id)}: that node has left the cluster permanently`,
+      {
+        hint,
+      },
+    );
   }
   if (![...voters, ...outgoing].includes(id)) return;
   throw new ProaError(
     "DATA_FOREIGN",
-    `Cannot join as node ${String(id)}: it votes in the cluster already, and ${data} has forgotten what it promised`,
+    `Cannot join as node ${String(id)}: it is already a voter, but ${data} does not hold its log and vote`,
     { hint: `proa cluster remove ${String(id)}, then ${hint}` },
   );
 }

@@ -111,7 +111,7 @@ function spacesFacts({ store }: Survivor, spaces: readonly SpaceSurvivor[]): Spa
     })),
     missing: store.spaces.list
       .filter(({ id }) => !kept.some(({ space }) => space.id === id))
-      .map(({ name }) => ({ space: name, reason: "this node has no data of it" })),
+      .map(({ name }) => ({ space: name, reason: "this node has no data for it" })),
   };
 }
 
@@ -157,7 +157,7 @@ function confirmDone(survivor: Survivor, made: Recovered, output: Context["outpu
 
 function refuseEmpty({ last, leftOut }: Survivor, data: string): void {
   if (last.index > 0) return;
-  const damage = leftOut.length === 0 ? "" : `, and what was in it is damaged: ${leftOut.join("; ")}`;
+  const damage = leftOut.length === 0 ? "" : `, and its contents are damaged: ${leftOut.join("; ")}`;
   throw new ProaError("NOT_FOUND", `Cannot recover ${data}: its log is empty${damage}`, {
     hint: "look at the directories of the other nodes",
   });
@@ -170,7 +170,7 @@ function addressOf(
 ): Server {
   const refuse = (reason: string): ProaError =>
     new ProaError("USAGE", `Cannot recover ${data}: ${reason}`, {
-      hint: `say where node ${String(nodeId)} is to listen: --servers '${String(nodeId)},host:port'`,
+      hint: `set the address of node ${String(nodeId)}: --servers '${String(nodeId)},host:port'`,
     });
   if (servers !== undefined) {
     const own = servers.find(({ id }) => id === nodeId);
@@ -180,7 +180,7 @@ function addressOf(
   const latest = readNodeFile(directory); // there after a crash; it knows of an address that only flags have named
   if (latest?.id === nodeId) return { id: nodeId, replicate: latest.replicate, service: latest.service };
   const known = membership.servers.find(({ id }) => id === nodeId);
-  if (known === undefined) throw refuse(`nothing in it says where node ${String(nodeId)} listens`);
+  if (known === undefined) throw refuse(`it does not record the address of node ${String(nodeId)}`);
   return known;
 }
 
@@ -193,7 +193,8 @@ function riskOf(survivor: Survivor, spaces: readonly SpaceSurvivor[]): string {
     ...spacesText(survivor, spaces),
     ...(leftOut.length === 0 ? [] : [`damaged, and left out: ${leftOut.join("; ")}`]),
     "may be lost: writes that were acknowledged and never reached this node",
-    "right only if a majority is lost for good: stop all other nodes of the old cluster, and do not start them again",
+    "safe only if the quorum is permanently lost: stop all other nodes of the old cluster, and do not start them " +
+      "again",
   ].join("\n");
 }
 
@@ -202,7 +203,7 @@ function spacesText({ store }: Survivor, spaces: readonly SpaceSurvivor[]): read
   return store.spaces.list.map(({ id, name }) => {
     const found = spaces.find(({ space }) => space.id === id)?.survivor;
     if (found === undefined || found.last.index === 0)
-      return `the space ${name} is lost: this node did not have it, or nothing of it has arrived`;
+      return `the space ${name} is lost: this node did not host it, or had received none of its data`;
     const damage = found.leftOut.length === 0 ? "" : `; damaged, and left out: ${found.leftOut.join("; ")}`;
     return `the space ${name} has ${keysOf(found)}; ${certaintyText(found)}${damage}`;
   });
@@ -219,12 +220,12 @@ async function confirm(
 ): Promise<void> {
   const where = servers === undefined ? [] : ["--servers", formatServers(servers)];
   const again = quoteLine(["proa", "node", "recover", "--data", data, ...where, "--yes"]);
-  const hint = `nothing was changed; to go on all the same: ${again}`;
+  const hint = `nothing was changed; to continue anyway: ${again}`;
   if (!isAskable) {
-    const reason = `it needs a yes to this: ${risk.replaceAll("\n", "; ")}`;
+    const reason = `this needs confirmation: ${risk.replaceAll("\n", "; ")}`;
     throw new ProaError("USAGE", `Cannot recover ${data} without --yes: ${reason}`, { hint });
   }
-  if (await isYes(`${risk}\nMake a new cluster of this node alone?`)) return;
+  if (await isYes(`${risk}\nCreate a new cluster from this node alone?`)) return;
   throw new ProaError("USAGE", `Cannot recover ${data}: the answer was not yes`, { hint });
 }
 

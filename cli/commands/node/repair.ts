@@ -67,7 +67,7 @@ export async function repairNode({ data }: { readonly data: string }, context: C
 async function checkCluster(job: Job): Promise<void> {
   const others = await othersOf(job, defaultSpace);
   const { authority, alarms } = assess(others);
-  if (authority === null) throw cannotRepair("no other node of its cluster responds", "name one with --endpoints");
+  if (authority === null) throw cannotRepair("no other node of its cluster responds", "specify one with --endpoints");
   if (alarms.some(({ kind }) => kind === "CLONE"))
     throw cannotRepair("a cloned node is running", "stop the clone, and wait until the alarm clears");
   if (!canDoWithout(job, authority)) throw noMajority(defaultSpace);

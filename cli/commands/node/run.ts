@@ -184,8 +184,8 @@ function tlsOf(values: NodeValues): NodeTlsSettings | null {
   const { ca = null, cert = null, key = null, tls: mode = "required", clientCerts = "required" } = values;
   if (cert !== null) return { ca, cert, key, mode, clientCertificates: clientCerts };
   if (ca === null && key === null) return null;
-  throw new ProaError("USAGE", "Cannot speak TLS without a certificate of this node", {
-    hint: "make one with proa cert node, and name it with --cert",
+  throw new ProaError("USAGE", "TLS requires a certificate for this node", {
+    hint: "issue one with proa cert node, and pass it with --cert",
   });
 }
 
@@ -234,7 +234,7 @@ function crashOnUncaughtError({
 /** Damaged bytes that get as far as this came from our own disk: those from elsewhere are dropped where they arrive. */
 function explained(error: unknown, data: string): unknown {
   if (!(error instanceof CorruptError)) return error;
-  return new ProaError("DATA_CORRUPT", `Cannot go on with the data in ${data}: ${error.message}`, {
+  return new ProaError("DATA_CORRUPT", `Cannot use the data in ${data}: ${error.message}`, {
     hint: "keep the directory for inspection, and replace the node by one with a new id and an empty directory",
     cause: error,
   });

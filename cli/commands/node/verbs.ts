@@ -31,11 +31,11 @@ export async function stopNodeOf(
   if (!gone) {
     throw new ProaError(
       "LOCAL_RESOURCE",
-      `Cannot stop node ${String(node.id)}: process ${String(node.pid)} has not ended yet`,
+      `Cannot stop node ${String(node.id)}: process ${String(node.pid)} has not exited yet`,
       {
         hint: force
           ? "its disk may hang; wait longer with --timeout 1m"
-          : "wait longer with --timeout 1m, or end it with --force",
+          : "wait longer with --timeout 1m, or kill it with --force",
         applied: "unknown",
       },
     );
@@ -79,7 +79,7 @@ function placeOf({ service, serviceHere = service }: NodeFile): string {
 export function dataOf(given: string | undefined, env: Context["env"]): string {
   const data = given ?? env["PROA_DATA"] ?? defaultDataDirectory(env);
   if (data !== null) return data;
-  throw new ProaError("USAGE", "Cannot do this without --data", { hint: "add --data <directory>" });
+  throw new ProaError("USAGE", "--data is required", { hint: "add --data <directory>" });
 }
 
 /** The node that runs on a data directory. Throws NOT_FOUND if there is none. */

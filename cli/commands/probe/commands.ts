@@ -5,13 +5,14 @@ import { duration, integer, text } from "../../parser/values.ts";
 const probe = command({
   path: ["probe"],
   inSpace: true,
-  summary: "Put once a second, and report when the cluster did not serve",
+  summary: "Write once per second and report downtime",
   description:
-    "Each put is printed with its latency. A put that is refused or not answered is counted, and the next one is tried. At the end, also after Ctrl-C, it prints the windows without service: " +
-    "each begins when a put was sent that failed or took longer than the interval, and ends with the next acknowledgement. Exits with 3 when nothing at all was acknowledged. With --timeout it ends at that time.",
+    "Prints the latency of each put. Failed puts are counted, and the probe continues. At the end, including after " +
+    "Ctrl-C or --timeout, prints each period of downtime. A period starts when a put is sent that fails or takes " +
+    "longer than the interval, and ends at the next acknowledgement. Exits with 3 if no put was acknowledged.",
   args: {},
   options: {
-    interval: optionOr("duration", duration, "1s", "how often a put begins, unless the one before still waits"),
+    interval: optionOr("duration", duration, "1s", "the time between puts; only one put is in flight at a time"),
     count: option("number", integer(1), "end after this many puts", { defaultText: "until Ctrl-C" }),
     patience: optionOr("duration", duration, "5s", "how long one put may take"),
     key: optionOr("key", text, "probe", "the key that is put"),

@@ -34,7 +34,7 @@ export async function runProbe(request: ProbeRequest, context: Context): Promise
   const summary = record.summary();
   context.output.result(summary, () => summaryText(summary));
   end.exitIfSignalled();
-  if (summary.ok === 0) throw nothingAcknowledged(summary.windows[0]?.reason ?? "the time was over");
+  if (summary.ok === 0) throw nothingAcknowledged(summary.windows[0]?.reason ?? "timed out");
 }
 
 /** One put and its end. */
@@ -66,7 +66,7 @@ function tell(put: ProbedPut, { output }: Context): void {
 }
 
 function nothingAcknowledged(reason: string): ProaError {
-  return new ProaError("UNREACHABLE", `Cannot say that the cluster serves: no put was acknowledged: ${reason}`, {
+  return new ProaError("UNREACHABLE", `The probe failed: no put was acknowledged: ${reason}`, {
     hint: "see proa cluster status",
     applied: "unknown",
   });

@@ -5,16 +5,16 @@ import { prefixOption } from "../../parser/key_prefix.ts";
 import { choice, text } from "../../parser/values.ts";
 
 const name = required(text, "the name of the role");
-const key = optional(text, "a key, or the first of a range");
-const end = optional(text, "up to this key, without it");
+const key = optional(text, "a key, or the start of a range");
+const end = optional(text, "the end of the range, exclusive");
 const keyOptions = {
-  prefix: prefixOption("all keys that begin with this, or with KEY; '' for every key"),
+  prefix: prefixOption("all keys with this prefix; without a value, KEY is the prefix; '' is every key"),
   keyEncoding,
 };
 
 const add = command({
   path: ["role", "add"],
-  summary: "Add a role, which allows nothing yet",
+  summary: "Add a role with no permissions",
   args: { name },
   options: {},
   examples: [{ command: "proa role add app", does: "then: proa role grant app …" }],
@@ -24,9 +24,10 @@ const add = command({
 const grant = command({
   path: ["role", "grant"],
   inSpace: true,
-  summary: "Let a role read or write keys",
+  summary: "Grant a role permission to read or write keys",
   description:
-    "In the place of what it may do with exactly these keys. What its roles allow together is what a user may do.",
+    "Replaces the role's permission on exactly these keys, if it has one. A user has the permissions of all of its " +
+    "roles.",
   args: { name, access: required(choice("read", "write", "readwrite"), "read, write or readwrite"), key, end },
   options: keyOptions,
   examples: [
@@ -40,8 +41,8 @@ const grant = command({
 const revoke = command({
   path: ["role", "revoke"],
   inSpace: true,
-  summary: "Take from a role what it may do with keys",
-  description: "The keys are named as they were granted: proa role show NAME lists them.",
+  summary: "Revoke a permission from a role",
+  description: "Specify the keys exactly as they were granted: proa role show NAME lists them.",
   args: { name, key, end },
   options: keyOptions,
   examples: [{ command: "proa role revoke app app/ --prefix", does: "for all its users at once" }],
@@ -50,28 +51,28 @@ const revoke = command({
 
 const ls = command({
   path: ["role", "ls"],
-  summary: "List roles and what they allow",
+  summary: "List roles and their permissions",
   args: {},
   options: {},
-  examples: [{ command: "proa role ls", does: "root is there always, and may do everything" }],
+  examples: [{ command: "proa role ls", does: "the role root always exists and has all permissions" }],
   run: async (_input, context) => (await import("./verbs.ts")).ls(context),
 });
 
 const show = command({
   path: ["role", "show"],
-  summary: "Show what a role allows",
+  summary: "Show the permissions of a role",
   args: { name },
   options: {},
-  examples: [{ command: "proa role show app", does: "a line for each right" }],
+  examples: [{ command: "proa role show app", does: "one permission per line" }],
   run: async ({ args }, context) => (await import("./verbs.ts")).show(args, context),
 });
 
 const rm = command({
   path: ["role", "rm"],
-  summary: "Delete a role, and take it from all users",
+  summary: "Delete a role, and revoke it from all users",
   args: { name },
   options: {},
-  examples: [{ command: "proa role rm app", does: "its users stay, without it" }],
+  examples: [{ command: "proa role rm app", does: "its users are kept" }],
   run: async ({ args }, context) => (await import("./verbs.ts")).remove(args, context),
 });
 

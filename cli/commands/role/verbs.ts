@@ -49,9 +49,9 @@ function rangeOf(verb: string, { key, end, prefix, keyEncoding: encoding }: Keys
   if (begin !== undefined) {
     if (end === undefined && (prefix === true || key === undefined))
       return jsonBytes("prefix", typedBound({ text: begin, encoding, verb }));
-    throw usageError(`role ${verb}`, "--prefix and a key or range exclude each other");
+    throw usageError(`role ${verb}`, "--prefix and a key or range are mutually exclusive");
   }
-  if (key === undefined || prefix === true) throw usageError(`role ${verb}`, "no keys are named");
+  if (key === undefined || prefix === true) throw usageError(`role ${verb}`, "no keys were given");
   if (end === undefined) return jsonBytes("key", typedKey({ text: key, encoding, verb }));
   const bounds = { start: typedBound({ text: key, encoding, verb }), end: typedBound({ text: end, encoding, verb }) };
   return { ...jsonBytes("start", bounds.start), ...jsonBytes("end", bounds.end) };

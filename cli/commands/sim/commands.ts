@@ -8,18 +8,20 @@ const seedMax = 0xffff_ffff;
 
 const sim = command({
   path: ["sim"],
-  summary: "Run real nodes in virtual time, with faults that follow from a seed",
+  summary: "Run the deterministic fault simulator",
   description:
-    "Each seed draws its own mix of faults, nodes, clients and limits, breaks the cluster for a while, then asks it to heal, and checks that nothing that must hold was " +
-    "ever broken. A seed always gives the same run. Exits with 7 when a run fails, and prints how to repeat it. With --timeout no further run begins after that time.",
+    "Runs the real node code in virtual time. Each seed selects a mix of faults, nodes, clients and limits. A run " +
+    "injects faults, lets the cluster recover, and checks that no invariant was violated. The same seed always " +
+    "gives the same run. Exits with 7 if a run fails, and prints how to reproduce it. No new run starts after " +
+    "--timeout.",
   args: {},
   options: {
     seed: option("number", integer(0, seedMax), "run this seed"),
     seeds: option("range", seedRange, "run these seeds, such as 1..1000", { defaultText: "1..100" }),
     jobs: optionOr("number", integer(1, 256), "1", "how many processes share the work"),
-    nodes: option("number", integer(1, 9), "how many nodes there are", { defaultText: "the seed's choice" }),
-    clients: option("number", integer(0, 100), "how many clients there are", { defaultText: "the seed's choice" }),
-    duration: option("duration", duration, "how long faults go on, in virtual time", {
+    nodes: option("number", integer(1, 9), "the number of nodes", { defaultText: "the seed's choice" }),
+    clients: option("number", integer(0, 100), "the number of clients", { defaultText: "the seed's choice" }),
+    duration: option("duration", duration, "how long faults are injected, in virtual time", {
       defaultText: "the seed's choice",
     }),
     powerCutAtWrite: option(
@@ -27,12 +29,12 @@ const sim = command({
       integer(1, 1e9),
       "cut the power of all nodes at this write, counted over all disks",
     ),
-    faults: option("list", faultList, "which faults there are, such as loss,crashes, or none", {
+    faults: option("list", faultList, "the faults to inject, such as loss,crashes, or none", {
       defaultText: "the seed's choice",
     }),
     first: flag("stop at the first run that fails"),
     trace: flag("print every event of a run that fails, and of any run of --seed"),
-    shrink: flag("look for a smaller run that fails for the same reason as the first one that failed"),
+    shrink: flag("shrink the first failing run to a smaller run with the same failure"),
   },
   timeLimit: "step",
   examples: [
@@ -55,7 +57,7 @@ function seedRange(value: string): SeedRange {
     throw new InvalidValueError("expected a range such as 1..1000");
   const parse = integer(0, seedMax);
   const range = { first: parse(from), last: parse(to) };
-  if (range.first > range.last) throw new InvalidValueError("expected a range that rises, such as 1..1000");
+  if (range.first > range.last) throw new InvalidValueError("expected an ascending range, such as 1..1000");
   return range;
 }
 

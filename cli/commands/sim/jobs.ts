@@ -55,7 +55,7 @@ function parsePart(printed: string, complaint: string): SimPart {
     return JSON.parse(printed) as SimSummary;
   } catch (error) {
     if (!(error instanceof SyntaxError)) throw error;
-    throw new ProaError("INTERNAL", "Cannot go on: a process of the simulator ended without a summary", {
+    throw new ProaError("INTERNAL", "A simulator process exited without a summary", {
       hint: complaint.trim(),
       cause: error,
     });

@@ -80,7 +80,7 @@ function exampleOf(
   { request, overrides, context }: { request: SimRequest; overrides: PlanOverrides; context: Context },
 ): Example {
   if (!request.shrink) return { seed, overrides };
-  context.output.note(`looking for a smaller run than that of seed ${seed}`);
+  context.output.note(`shrinking the run of seed ${seed}`);
   const small = shrink(runSeed(seed, overrides));
   return { seed: small.result.plan.seed, overrides: small.overrides };
 }
@@ -136,9 +136,9 @@ function faultNamed(word: string): FaultName {
 }
 
 function rangeOf({ seed, seeds, trace, jobs }: SimRequest, mode: OutputMode): SeedRange {
-  if (seed !== undefined && seeds !== undefined) throw usageError("sim", "--seed and --seeds exclude each other");
+  if (seed !== undefined && seeds !== undefined) throw usageError("sim", "--seed and --seeds are mutually exclusive");
   if (trace && seed === undefined && jobs > 1) throw usageError("sim", "--trace needs --seed or a single job");
-  if (trace && mode !== "table") throw usageError("sim", "--trace prints lines for people, not JSON");
+  if (trace && mode !== "table") throw usageError("sim", "--trace does not support JSON output");
   return seed === undefined ? (seeds ?? { first: 1, last: 100 }) : { first: seed, last: seed };
 }
 
@@ -149,7 +149,11 @@ function summaryText({ seeds, failures, smaller, virtual_hours, events, wall_s }
 }
 
 function failed({ failures, seeds }: SimSummary): ProaError {
-  return new ProaError("CHECK_FAILED", `Cannot call the nodes correct: ${failures.length} of ${seeds} runs failed`, {
-    hint: failures[0] === undefined ? "see proa help sim" : `repeat one with ${failures[0].replay} --trace`,
-  });
+  return new ProaError(
+    "CHECK_FAILED",
+    `Simulation failed: ${failures.length} of ${seeds} seeds violated an invariant`,
+    {
+      hint: failures[0] === undefined ? "see proa help sim" : `repeat one with ${failures[0].replay} --trace`,
+    },
+  );
 }

@@ -15,8 +15,8 @@ export function certaintyText({ certain, last, store, leftOut }: Survivor): stri
   const count = last.index - certain.index;
   if (count === 0) return leftOut.length === 0 ? `${committed}, and nothing follows it` : committed;
   return (
-    `${committed}\n` +
-    `not certain: ${count === 1 ? "one more log entry is" : `${String(count)} more log entries are`} in it, up to revision ${String(store.revision)} (index ${String(last.index)}): ` +
-    "this node does not know whether a majority had that"
+    `${committed}\nnot certain: ${count === 1 ? "one more log entry is" : `${String(count)} more log entries are`} ` +
+    `in it, up to revision ${String(store.revision)} (index ${String(last.index)}): this node does not know ` +
+    "whether a majority stored that"
   );
 }

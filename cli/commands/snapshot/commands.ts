@@ -22,9 +22,9 @@ const save = command({
       "level",
       choice("linearizable", "stale"),
       "linearizable",
-      "linearizable: with every write acknowledged before; stale: what the first node that answers has applied, without asking a majority",
+      "linearizable: includes every acknowledged write; stale: the local state of the first node that responds",
     ),
-    data: option("directory", pathText, "read the data directory of a node that does not run, and ask no node"),
+    data: option("directory", pathText, "read the data directory of a stopped node instead of contacting the cluster"),
     all: flag("every space, each to a file of its own in the directory FILE"),
   },
   timeLimit: "step",
@@ -33,11 +33,11 @@ const save = command({
     { command: "proa snapshot save - | gzip > backup.gz", does: "through a pipe" },
     {
       command: "proa snapshot save rescued.snapshot --consistency stale -e 127.0.0.1:5002",
-      does: "from a node that is left when the majority is lost for good",
+      does: "from a surviving node after quorum loss",
     },
     {
       command: "proa snapshot save rescued.snapshot --data ./n2",
-      does: "all that is on the disk of a node that is stopped, also what it could not commit",
+      does: "from the disk of a stopped node, including uncommitted entries",
     },
     { command: "proa snapshot save --all backup/", does: "backup/default.snapshot, and one for each other space" },
     { command: "curl -OJ http://127.0.0.1:5001/v1/snapshot", does: "the same file by HTTP" },
@@ -49,7 +49,8 @@ const info = command({
   path: ["snapshot", "info"],
   summary: "Verify a backup and list its spaces, users and settings",
   description:
-    "Reads all of it, and checks every checksum and the digest. Exits with 9 when a byte is damaged or missing, and says where.",
+    "Verifies every checksum and the digest. If the file is corrupt or truncated, reports the position and exits " +
+    "with 9.",
   timeLimit: "step",
   args: {
     file: required(text, "a backup of proa or a snapshot of etcd 3.4 to 3.6, also compressed with gzip or zstd"),
@@ -66,7 +67,7 @@ const { id, servers, members, observers, data, cluster } = nodeSettingFlags;
 
 const restore = command({
   path: ["snapshot", "restore"],
-  summary: "Make the data directory of a node of a new cluster from a saved snapshot",
+  summary: "Restore a backup into the data directory of a new node",
   description:
     "Run it once for each node, with the same file and server list, then start the nodes. It restores all spaces with their keys, history and leases, " +
     "and the users and settings. Spaces that the backup lacks are named. The new cluster's id is derived from the file, the name, the members and --token, " +
@@ -83,7 +84,12 @@ const restore = command({
     observers,
     data,
     cluster,
-    token: optionOr("text", text, "", "tells two clusters apart that are made of the same file, the same on all nodes"),
+    token: optionOr(
+      "text",
+      text,
+      "",
+      "distinguishes clusters restored from the same file; must be the same on all nodes",
+    ),
     name: option("name", text, "as in etcdutl: the name of this member, instead of --id"),
     initialCluster: option("members", text, "as in etcdutl: NAME=URL of each member, instead of --servers"),
     initialAdvertisePeerUrls: option("urls", text, "as in etcdutl: the peer URLs of this member"),

@@ -12,10 +12,9 @@ import {
   type SavedSnapshot,
 } from "../../../src/storage/mod.ts";
 
-const corruptHint =
-  "it is damaged or cut off, and nothing in it can be trusted: take another copy, or save a new one with proa snapshot save";
+const corruptHint = "the file is corrupt or truncated: use another copy, or save a new one with proa snapshot save";
 const otherFileHint =
-  "name a file that proa snapshot save wrote, as a whole; proa kv import reads exports and what other stores write";
+  "specify a complete file from proa snapshot save; for exports and dumps of other stores, use proa kv import";
 
 /** What to do with a backup of proa, which is verified, and with a snapshot of etcd, which is not yet. */
 interface BackupReaders<T> {
@@ -27,9 +26,9 @@ interface BackupReaders<T> {
 export function withBackup<T>(file: string, work: BackupReaders<T>): Promise<T> {
   const status = statSync(file, { throwIfNoEntry: false });
   if (status?.isFile() !== true) {
-    const reason = status === undefined ? "there is no such file" : "it is no file"; // the reader needs to seek
+    const reason = status === undefined ? "there is no such file" : "it is not a regular file"; // the reader needs to seek
     throw new ProaError("USAGE", `Cannot read ${file}: ${reason}`, {
-      hint: "name a file that proa snapshot save wrote",
+      hint: "specify a file that proa snapshot save wrote",
     });
   }
   return withPlainFile(file, (plain) => {

@@ -29,7 +29,7 @@ export function clusterSource(consistency: "linearizable" | "stale", context: Co
             check.update(bytes);
             take(bytes);
           }
-          if (!check.isWhole()) throw brokenOff(endpoint, "what it sent does not match its digest");
+          if (!check.isWhole()) throw brokenOff(endpoint, "the received data does not match its digest");
         },
       });
       return null;
@@ -79,7 +79,7 @@ async function* piecesOf(
 }
 
 function brokenOff(endpoint: string, reason: string): ProaError {
-  return new ProaError("UNREACHABLE", `Cannot ${doing}: ${endpoint} broke off (${reason})`, {
+  return new ProaError("UNREACHABLE", `Cannot ${doing}: the transfer from ${endpoint} was interrupted (${reason})`, {
     hint: "nothing was changed: try again, perhaps with a longer --timeout",
   });
 }

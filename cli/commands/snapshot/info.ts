@@ -63,7 +63,7 @@ function describeBackup({ main, others, missing: recorded }: BackupFile, digest:
     ["users", users?.join(", ") ?? "unknown: this build cannot decode the store"],
     ["roles", roles?.join(", ") ?? ""],
     ["settings", changed.map((name) => `${name}=${String(settings[name])}`).join(" ")],
-    ["digest", `${info.digest}, as it must be`],
+    ["digest", `${info.digest}, verified`],
   ];
   return { info, rows };
 }

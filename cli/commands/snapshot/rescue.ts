@@ -21,8 +21,10 @@ export function directorySource(data: string, only: string | null, { runtime }: 
     read(name, take) {
       const one = hosted.find(({ space }) => space.name === name);
       if (one === undefined) {
-        throw new ProaError("NO_SPACE", `Cannot save ${data}: its node did not have the space ${name}`, {
-          hint: `it knew of ${[defaultSpace, ...names].join(", ")}; look at the directories of the other nodes`,
+        throw new ProaError("NO_SPACE", `Cannot save ${data}: its node did not host the space ${name}`, {
+          hint:
+            `the node knew the spaces ${[defaultSpace, ...names].join(", ")}; try the directories of the ` +
+            "other nodes",
         });
       }
       const report = reportOf(data, one.survivor);

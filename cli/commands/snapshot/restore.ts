@@ -153,8 +153,8 @@ async function loadDirectory(directory: string): Promise<Loaded> {
 
 function membershipOf(values: NodeValues): Membership {
   if (values.join !== undefined) {
-    throw new ProaError("USAGE", "Cannot restore a node that joins: a restored cluster is a new one", {
-      hint: "leave out join, and list all nodes with --servers",
+    throw new ProaError("USAGE", "Cannot restore with the join setting: a restore creates a new cluster", {
+      hint: "omit join, and list all nodes with --servers",
     });
   }
   const { servers, observers } = placesOf(values);

@@ -44,11 +44,15 @@ interface Outcome {
 export async function saveSnapshot({ file, consistency, data, all }: SaveRequest, context: Context): Promise<void> {
   const { space } = context.globals;
   if (all && space !== null && space !== context.env["PROA_SPACE"])
-    throw usageError("snapshot save", "--all and --space exclude each other");
+    throw usageError("snapshot save", "--all and --space are mutually exclusive");
   if (data !== undefined && consistency === "stale") {
-    throw new ProaError("USAGE", "Cannot save from a directory with --consistency: no node is asked", {
-      hint: "leave out --consistency, or --data",
-    });
+    throw new ProaError(
+      "USAGE",
+      "Cannot save from a directory with --consistency: that option applies only to a running cluster",
+      {
+        hint: "omit --consistency, or --data",
+      },
+    );
   }
   const only = all ? null : space;
   const source = data === undefined ? clusterSource(consistency, context) : directorySource(data, only, context);

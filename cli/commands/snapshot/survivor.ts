@@ -67,8 +67,8 @@ export function groupOfSpace(log: StoredLog, directory: string, name: string): G
   const { spaces } = readGroup(log, directory, 0).store;
   const found = spaces.named(name);
   if (found !== null && log.state(found.id) !== null) return found.id;
-  throw new ProaError("NO_SPACE", `Cannot read ${directory}: its node did not have the space ${name}`, {
-    hint: `it knew of ${[defaultSpace, ...spaces.list.map((space) => space.name)].join(", ")}`,
+  throw new ProaError("NO_SPACE", `Cannot read ${directory}: its node did not host the space ${name}`, {
+    hint: `the node knew the spaces ${[defaultSpace, ...spaces.list.map((space) => space.name)].join(", ")}`,
   });
 }
 
@@ -84,7 +84,7 @@ function identityOf(directory: string, log: StoredLog): Identity {
   if (log.owner !== null) return decodeIdentity(directory, log.owner);
   const identity = readIdentity(directory);
   if (identity !== null) return identity;
-  throw new ProaError("DATA_CORRUPT", `Cannot read ${directory}: nothing in it names its node`, {
+  throw new ProaError("DATA_CORRUPT", `Cannot read ${directory}: it has no node identity`, {
     hint: "no node has ever started on it",
   });
 }
@@ -140,7 +140,7 @@ class SurvivorReader {
     const from = this.last.index + 1;
     if (from > last) return;
     if (from < first)
-      return this.leaveOut({ from, to: last }, `those before ${String(first)} are in no whole snapshot`);
+      return this.leaveOut({ from, to: last }, `no intact snapshot covers the entries before ${String(first)}`);
     for (const place of log.entries(group, { from: Math.max(first, from - 1), to: last })) {
       const { index, entry } = place;
       const problem = entry === null ? place.problem : this.problemOf(entry);
@@ -154,7 +154,7 @@ class SurvivorReader {
 
   private problemOf(entry: Entry): string | null {
     const { index, term, kind, payload } = entry;
-    if (index === this.last.index && term !== this.last.term) return "the snapshot is of another log";
+    if (index === this.last.index && term !== this.last.term) return "the snapshot belongs to another log";
     return kind === "commands" && index > this.last.index ? payloadProblem(payload) : null;
   }
 

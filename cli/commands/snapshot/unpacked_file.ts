@@ -51,13 +51,13 @@ function explained(error: unknown, path: string, directory: string): unknown {
   const code = errorCode(error);
   if (code === null || error instanceof ProaError) return error;
   if (/^(?:Z_|ZSTD_|ERR_)/.test(code)) {
-    return new ProaError("DATA_CORRUPT", `Cannot unpack ${path}: it is damaged or cut off`, {
-      hint: "take another copy, or save a new one with proa snapshot save",
+    return new ProaError("DATA_CORRUPT", `Cannot unpack ${path}: it is corrupt or truncated`, {
+      hint: "use another copy, or save a new one with proa snapshot save",
       cause: error,
     });
   }
   return new ProaError("LOCAL_RESOURCE", `Cannot unpack ${path} to ${directory}: ${code}`, {
-    hint: "name a directory with more room by TMPDIR, or unpack the file yourself",
+    hint: "set TMPDIR to a directory with more free space, or unpack the file yourself",
     cause: error,
   });
 }

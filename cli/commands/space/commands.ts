@@ -6,19 +6,25 @@ const name = required(spaceName, "letters from a to z, digits and hyphens");
 
 const create = command({
   path: ["space", "create"],
-  summary: "Create a space: a store of its own, with its own log and leader",
+  summary: "Create a space: a namespace with its own log and leader",
   description:
-    "Each space has its own keys, revisions, leases, locks, settings, members and leader; what one does delays no other. " +
-    "--space NAME, or PROA_SPACE, names it to the other commands. Without --voters the voters of the cluster have it, whichever they come to be. " +
-    "All nodes have to run a build that knows spaces: the first one that is created shuts older builds out.",
+    "Each space has its own keys, revisions, leases, locks, settings, members and leader, and commits " +
+    "independently. Select a space with --space NAME or PROA_SPACE. Without --voters, the space follows the voters " +
+    "of the cluster. All nodes must run a version that supports spaces: after the first space is created, older " +
+    "versions cannot take part.",
   args: { name },
   options: {
-    voters: option("ids", idListOr("all"), "the nodes that have it and decide, such as 1,2,3", {
-      defaultText: "those of the cluster",
+    voters: option("ids", idListOr("all"), "the nodes that host the space and vote in it, such as 1,2,3", {
+      defaultText: "the cluster's voters",
     }),
-    quota: option("size", sizeOr("none"), "what its keys and values may take, such as 512MiB; then it refuses puts", {
-      defaultText: "none",
-    }),
+    quota: option(
+      "size",
+      sizeOr("none"),
+      "the size limit for keys and values, such as 512MiB; puts beyond it are rejected",
+      {
+        defaultText: "none",
+      },
+    ),
   },
   examples: [
     { command: "proa space create team-a", does: "then: proa kv put --space team-a greeting hello" },
@@ -29,11 +35,11 @@ const create = command({
 
 const ls = command({
   path: ["space", "ls"],
-  summary: "List all spaces: who leads each, and how full it is",
+  summary: "List spaces with their leaders and sizes",
   args: {},
   options: {},
   examples: [
-    { command: "proa space ls", does: "default comes first: it is there always" },
+    { command: "proa space ls", does: "the space default always exists and is listed first" },
     { command: "proa space ls --json | jq -r '.spaces[].name'", does: "for a script" },
   ],
   run: async (_input, context) => (await import("./verbs.ts")).ls(context),
@@ -42,7 +48,7 @@ const ls = command({
 const show = command({
   path: ["space", "show"],
   summary: "Show one space",
-  description: "Exits with 5 when there is none.",
+  description: "Exits with 5 if the space does not exist.",
   args: { name },
   options: {},
   examples: [{ command: "proa space show team-a", does: "its voters, its leader, its keys and its quota" }],
@@ -51,35 +57,31 @@ const show = command({
 
 const set = command({
   path: ["space", "set"],
-  summary: "Change the quota of a space, or the nodes that have it",
-  description:
-    "What is not named stays as it is. The settings of its history are those of: proa cluster set --space NAME.",
+  summary: "Change the quota or the voters of a space",
+  description: "Omitted settings are unchanged. To change history retention, use proa cluster set --space NAME.",
   args: { name },
   options: {
-    voters: option(
-      "ids",
-      idListOr("all"),
-      "the nodes that are to have it; all: those of the cluster, whichever they are",
-    ),
-    quota: option("size", sizeOr("none"), "what its keys and values may take; none: no limit"),
+    voters: option("ids", idListOr("all"), "the new voters, or all to follow the cluster's voters"),
+    quota: option("size", sizeOr("none"), "the size limit for keys and values, or none"),
   },
   examples: [
-    { command: "proa space set team-a --quota 2GiB", does: "puts are taken again" },
-    { command: "proa space set team-a --voters 2,3,4", does: "moves it, while it serves" },
+    { command: "proa space set team-a --quota 2GiB", does: "let a full space accept puts again" },
+    { command: "proa space set team-a --voters 2,3,4", does: "move the space without downtime" },
   ],
   run: async ({ args, options }, context) => (await import("./verbs.ts")).set({ ...args, ...options }, context),
 });
 
 const rm = command({
   path: ["space", "rm"],
-  summary: "Remove a space with all that is in it",
+  summary: "Remove a space and all of its data",
   description:
-    "Says what would be lost and asks. Without a terminal to ask on, and with --json, --yes is needed: else nothing is changed, and the command exits with 2. " +
-    "What users may do in it stays with their roles, for a space that gets the same name.",
+    "Reports what would be lost and asks for confirmation. Without a terminal, or with --json, --yes is required; " +
+    "otherwise the command changes nothing and exits with 2. Roles keep their permissions on the space, which " +
+    "apply to any later space of the same name.",
   args: { name },
-  options: { yes: flag("do it without asking", "y") },
+  options: { yes: flag("skip the confirmation", "y") },
   examples: [
-    { command: "proa snapshot save --space team-a team-a.snapshot", does: "keeps what was in it" },
+    { command: "proa snapshot save --space team-a team-a.snapshot", does: "back up the space first" },
     { command: "proa space rm team-a --yes", does: "in a script" },
   ],
   run: async ({ args, options }, context) => (await import("./verbs.ts")).remove({ ...args, ...options }, context),

@@ -115,7 +115,7 @@ async function confirm(name: string, context: Context): Promise<void> {
   const lost = keys === null ? "all of its keys" : keys === 1 ? "its key" : `its ${keys} keys`;
   const refuse = (why: string): ProaError =>
     new ProaError("USAGE", `Cannot remove the space ${name}${why}`, {
-      hint: `nothing was changed; to go on all the same: proa space rm ${name} --yes`,
+      hint: `nothing was changed; to continue anyway: proa space rm ${name} --yes`,
     });
   if (!canAsk(context.output)) throw refuse(` without --yes: ${lost} would be lost`);
   if (!(await isYes(`Remove the space ${name} with ${lost}?`))) throw refuse(": the answer was not yes");

@@ -9,12 +9,13 @@ const add = command({
   path: ["user", "add"],
   summary: "Add a user",
   description:
-    "Asks for the password, or takes the first line of stdin where that is no terminal. NAME:PASSWORD is taken as well, but other programs on the machine can see it. " +
-    "A user without a password comes with a certificate whose common name is its name.",
+    "Prompts for the password, or reads the first line of stdin if stdin is not a terminal. NAME:PASSWORD also " +
+    "works, but is visible to other processes. A user without a password authenticates with a client certificate " +
+    "whose common name is the user name.",
   args: { name },
   options: {
-    role: option("names", list(",", text), "the roles that it has from the start: app,ops"),
-    noPassword: flag("it comes with a certificate"),
+    role: option("names", list(",", text), "the initial roles, such as app,ops"),
+    noPassword: flag("the user authenticates with a client certificate"),
   },
   examples: [
     { command: "proa user add ada --role app", does: "asks for the password twice" },
@@ -25,27 +26,27 @@ const add = command({
 
 const passwd = command({
   path: ["user", "passwd"],
-  summary: "Change a password; its tokens count no more",
-  description: "Reads the new one as proa user add does. Users may change their own.",
+  summary: "Change a password and invalidate the user's tokens",
+  description: "Reads the new password as proa user add does. Users may change their own password.",
   args: { name },
-  options: { noPassword: flag("take the password away: the user comes with a certificate") },
-  examples: [{ command: "proa user passwd ada --user ada", does: "asks for the old one and the new one" }],
+  options: { noPassword: flag("remove the password; the user authenticates with a client certificate") },
+  examples: [{ command: "proa user passwd ada --user ada", does: "asks for the old and the new password" }],
   run: async ({ args, options }, context) => (await import("./verbs.ts")).passwd({ ...args, ...options }, context),
 });
 
 const grant = command({
   path: ["user", "grant"],
-  summary: "Give a role to a user",
+  summary: "Grant a role to a user",
   args: { name, role },
   options: {},
-  examples: [{ command: "proa user grant ada app", does: "from the next request on" }],
+  examples: [{ command: "proa user grant ada app", does: "takes effect at the next request" }],
   run: async ({ args }, context) => (await import("./verbs.ts")).changeRoles("grant", args, context),
 });
 
 const revoke = command({
   path: ["user", "revoke"],
-  summary: "Take a role from a user",
-  description: "Also ends its open watches on what it may no longer read.",
+  summary: "Revoke a role from a user",
+  description: "Also cancels the user's watches on keys that the user can no longer read.",
   args: { name, role },
   options: {},
   examples: [{ command: "proa user revoke ada app", does: "at once" }],
@@ -63,20 +64,20 @@ const ls = command({
 
 const show = command({
   path: ["user", "show"],
-  summary: "Show a user, and what its roles allow",
+  summary: "Show a user's roles and permissions",
   args: { name },
   options: {},
-  examples: [{ command: "proa user show ada --user ada", does: "what one may do oneself" }],
+  examples: [{ command: "proa user show ada --user ada", does: "your own permissions" }],
   run: async ({ args }, context) => (await import("./verbs.ts")).show(args, context),
 });
 
 const rm = command({
   path: ["user", "rm"],
   summary: "Delete a user",
-  description: "The last one with the role root stays, as long as users are enabled.",
+  description: "The last user with the role root cannot be deleted while authentication is enabled.",
   args: { name },
   options: {},
-  examples: [{ command: "proa user rm ada", does: "its tokens and connections end with it" }],
+  examples: [{ command: "proa user rm ada", does: "also invalidates the user's tokens and connections" }],
   run: async ({ args }, context) => (await import("./verbs.ts")).remove(args, context),
 });
 

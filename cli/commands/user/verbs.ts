@@ -42,8 +42,7 @@ async function passwordOf({
 }: PasswordRequest): Promise<{ name: string; password: string | null }> {
   const colon = typed.indexOf(":");
   const name = colon === -1 ? typed : typed.slice(0, colon);
-  if (noPassword && colon !== -1)
-    throw new ProaError("USAGE", "Cannot take the password: --no-password says that there is none");
+  if (noPassword && colon !== -1) throw new ProaError("USAGE", "A password cannot be combined with --no-password");
   if (noPassword) return { name, password: null };
   return { name, password: colon === -1 ? await newPassword(name) : typed.slice(colon + 1) };
 }
@@ -53,7 +52,7 @@ export async function changeRoles(
   { name, role }: { readonly name: string; readonly role: string },
   context: Context,
 ): Promise<void> {
-  const doing = verb === "grant" ? `give role ${role} to ${name}` : `take role ${role} from ${name}`;
+  const doing = verb === "grant" ? `grant role ${role} to ${name}` : `revoke role ${role} from ${name}`;
   const body = { [verb]: [role] };
   const user = await changeRules(clientOf(context), { method: "PATCH", path: pathOf(name), doing, body });
   context.output.confirmation(user, `ok user ${name} roles=${String(user["roles"])}`);

@@ -7,12 +7,13 @@ const leader = command({
   inSpace: true,
   summary: "Wait until a leader is elected",
   description:
-    "Returns when a node leads, and a majority of the voters, itself included, says so in the same term. Exits with 124 when --timeout is over.",
+    "Returns when a majority of the voters, including the leader, report the same leader and term. Exits with 124 " +
+    "if --timeout expires.",
   args: {},
   options: {},
   examples: [
     { command: "proa wait leader --timeout 30s", does: "after a start" },
-    { command: "proa demo kill leader && proa wait leader", does: "until another one has taken over" },
+    { command: "proa demo kill leader && proa wait leader", does: "until another node has taken over" },
   ],
   run: async (_input, context) => (await import("./verbs.ts")).waitForLeader(context),
 });
@@ -21,7 +22,7 @@ const ready = command({
   path: ["wait", "ready"],
   inSpace: true,
   summary: "Wait until a node can serve reads and writes",
-  description: "Returns when one of the endpoints says that it is ready. Exits with 124 when --timeout is over.",
+  description: "Returns when one of the endpoints says that it is ready. Exits with 124 if --timeout expires.",
   args: {},
   options: {},
   examples: [
@@ -35,7 +36,7 @@ const members = command({
   path: ["wait", "members"],
   inSpace: true,
   summary: "Wait until exactly these nodes vote, and no change is in progress",
-  description: "Returns when the leader says so. Exits with 124 when --timeout is over.",
+  description: "Returns when the leader reports these voters. Exits with 124 if --timeout expires.",
   args: { ids: required(idList, "the ids, 1,2,4") },
   options: {},
   examples: [{ command: "proa wait members 1,2,3,4 --timeout 1m", does: "until node 4 votes" }],

@@ -69,7 +69,7 @@ async function poll<T>(context: Context, awaited: string, look: () => Promise<Lo
     const remainingMs = context.deadline - performance.now();
     if (remainingMs > 0 || seen.length === 0) ({ seen } = result); // else the nodes were cut short
     if (remainingMs < lookMsMin) {
-      throw new ProaError("WAIT_TIMEOUT", `Cannot wait longer for ${awaited}: the time is over`, {
+      throw new ProaError("WAIT_TIMEOUT", `Timed out waiting for ${awaited}`, {
         hint: "see proa cluster status, or wait longer with --timeout 1m",
         tried: seen,
       });

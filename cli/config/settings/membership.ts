@@ -43,7 +43,7 @@ export const membershipSettings = {
     option: option(
       "ids",
       idList,
-      "the nodes of the server list that vote in a new cluster: 1,2,3; all but the observers unless given",
+      "the initial voters in the server list, such as 1,2,3; default: all nodes except --observers",
     ),
     toml: (ids) => ids.join(","),
   }),
@@ -51,11 +51,7 @@ export const membershipSettings = {
     key: "observers",
     shape: { kind: "list" },
     sample: "4,5",
-    option: option(
-      "ids",
-      idList,
-      "the nodes of the server list that only receive the log in a new cluster, and never vote: 4,5",
-    ),
+    option: option("ids", idList, "the initial learners (non-voting nodes) in the server list, such as 4,5"),
     toml: (ids) => ids.join(","),
   }),
   join: setting({
@@ -77,7 +73,7 @@ export const membershipSettings = {
     option: option(
       "address",
       parseListenAddress,
-      "where this node listens for other nodes, if not at its address in the server list: 0.0.0.0, 10.0.0.1:4001, [::]:4001",
+      "the bind address for peers, if it differs from the server list: 0.0.0.0, 10.0.0.1:4001, [::]:4001",
     ),
     toml: formatListenAddress,
   }),
@@ -85,7 +81,7 @@ export const membershipSettings = {
     key: "listen_service",
     shape: { kind: "text" },
     sample: "0.0.0.0:5001",
-    option: option("address", parseListenAddress, "the same for clients: 0.0.0.0, 127.0.0.1:5001, [::]:5001"),
+    option: option("address", parseListenAddress, "the bind address for clients: 0.0.0.0, 127.0.0.1:5001, [::]:5001"),
     toml: formatListenAddress,
   }),
   data: setting({
@@ -120,7 +116,7 @@ function clusterName(value: string): string {
     "USAGE",
     `Cannot use the cluster name ${JSON.stringify(value)}: expected 1 to 63 letters, digits, dots, dashes or underscores`,
     {
-      hint: "it begins with a letter or a digit",
+      hint: "the name must begin with a letter or a digit",
     },
   );
 }

@@ -55,7 +55,11 @@ export const networkSettings = {
     key: "tls.key",
     shape: { kind: "path" },
     sample: "./tls/node-1.key",
-    option: option("file", pathText, "its private key; beside the certificate unless given: node-1.key for node-1.crt"),
+    option: option(
+      "file",
+      pathText,
+      "the private key; defaults to the file next to the certificate, such as node-1.key for node-1.crt",
+    ),
     toml: (value) => value,
   }),
   ca: optionalSetting({

@@ -24,25 +24,21 @@ export const servingSettings = {
     key: "no_ui",
     shape: { kind: "switch" },
     sample: true,
-    option: switchOption("serve no dashboard at /"),
+    option: switchOption("disable the dashboard at /"),
     toml: (value) => value,
   }),
   etcdPort: optionalSetting({
     key: "etcd_port",
     shape: { kind: "integer" },
     sample: 2379,
-    option: option(
-      "port",
-      integer(1, 65_535),
-      "also serve the API of etcd on this port, 2379 by custom, for etcdctl and other clients of etcd; see docs/etcd.md",
-    ),
+    option: option("port", integer(1, 65_535), "also serve the etcd API on this port, usually 2379; see docs/etcd.md"),
     toml: (value) => value,
   }),
   etcdSpace: optionalSetting({
     key: "etcd_space",
     shape: { kind: "text" },
     sample: "team-a",
-    option: option("name", spaceName, "the space that clients of etcd use where they name none (default: default)"),
+    option: option("name", spaceName, "the space for etcd clients that do not select one (default: default)"),
     toml: (value) => value,
   }),
   auditLog: optionalSetting({
@@ -52,7 +48,8 @@ export const servingSettings = {
     option: option(
       "file",
       pathText,
-      "append a JSON line for each change of settings, users, members and leaders, and each refusal: see docs/operating/users.md",
+      "append a JSON line for each change of settings, users, members and leaders, and each denied request: see " +
+        "docs/operating/users.md",
     ),
     toml: (value) => value,
   }),
@@ -60,31 +57,25 @@ export const servingSettings = {
     key: "audit.writes",
     shape: { kind: "switch" },
     sample: true,
-    option: switchOption("let the audit log name each write to a key, too"),
+    option: switchOption("also record every key write in the audit log"),
     toml: (value) => value,
   }),
   logLevel: setting({
     key: "log_level",
     shape: { kind: "choice", words: logLevels },
     sample: "info",
-    option: option(
-      "level",
-      choice(...logLevels),
-      "the least important events that are logged: debug, info, warn or error",
-      { defaultText: "info" },
-    ),
+    option: option("level", choice(...logLevels), "the minimum log level: debug, info, warn or error", {
+      defaultText: "info",
+    }),
     toml: (value) => value,
   }),
   logFormat: setting({
     key: "log_format",
     shape: { kind: "choice", words: logFormats },
     sample: "text",
-    option: option(
-      "format",
-      choice(...logFormats),
-      "how events are logged: text for people, json for programs, one object a line",
-      { defaultText: "text" },
-    ),
+    option: option("format", choice(...logFormats), "the log format: text, or json with one object per line", {
+      defaultText: "text",
+    }),
     toml: (value) => value,
   }),
 } as const;

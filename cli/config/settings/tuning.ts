@@ -29,7 +29,7 @@ export const tuningSettings = {
     option: option(
       "number",
       integer(1, 1e9),
-      "after how many entries of the log a node writes its store to a snapshot and forgets them; a tenth of them stays for nodes that lag",
+      "take a snapshot and compact the log after this many entries; 10% of them are kept for slow followers",
       { defaultText: "100000" },
     ),
     toml: (value) => value,
@@ -41,7 +41,7 @@ export const tuningSettings = {
     option: option(
       "size",
       byteSize,
-      "the same by the size of the log, or half the size of the last snapshot where that is more",
+      "take a snapshot after this many bytes of log, or half the size of the last snapshot if that is larger",
       { defaultText: "128MiB" },
     ),
     toml: (bytes) => String(bytes),

@@ -26,7 +26,7 @@ export function numberHeader(answer: HttpAnswer, name: string): number {
 
 /** The error for a request that succeeded, and whose answer lacks what this version expects. */
 export function malformed(answer: HttpAnswer, missing: string): ProaError {
-  return new ProaError("INTERNAL", `Cannot read the answer of ${answer.endpoint}: it lacks ${missing}`, {
+  return new ProaError("INTERNAL", `Cannot read the response of ${answer.endpoint}: it lacks ${missing}`, {
     hint: "compare proa version with the version that proa cluster status --json shows",
     applied: "yes",
   });

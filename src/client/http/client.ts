@@ -138,13 +138,13 @@ export class HttpClient {
     }
     const isDeserted = setbacks.size > 0 && [...setbacks.values()].every(({ isAbsent }) => isAbsent);
     if (this.remainingMs() === 0 && !isDeserted) {
-      return new ProaError("READ_TIMEOUT", `Cannot ${doing}: the time for it is over`, {
-        hint: "give it more, as with --timeout 1m, or look for what is slow: proa cluster status",
+      return new ProaError("READ_TIMEOUT", `Cannot ${doing}: timed out`, {
+        hint: "allow more time, such as --timeout 1m, or look for a slow node: proa cluster status",
         tried,
       });
     }
-    return new ProaError("UNREACHABLE", `Cannot ${doing}: no endpoint answers`, {
-      hint: "start a cluster with proa demo, or name its service ports with --endpoints host:port,…",
+    return new ProaError("UNREACHABLE", `Cannot ${doing}: no endpoint responds`, {
+      hint: "start a cluster with proa demo, or specify its service ports with --endpoints host:port,…",
       tried,
     });
   }
@@ -266,7 +266,7 @@ function errorOf(answer: HttpAnswer): ProaError | null {
   if (error !== null) return explainedBySpaces(error, answer.endpoint);
   return new ProaError(
     "INTERNAL",
-    `Cannot read the answer of ${answer.endpoint}: HTTP ${answer.status} without an error`,
+    `Cannot read the response of ${answer.endpoint}: HTTP ${answer.status} without an error`,
     {
       hint: "compare proa version with the version that proa cluster status --json shows",
       applied: "unknown",
@@ -288,10 +288,10 @@ function notReady({ doing }: ClientRequest, answer: HttpAnswer): ProaError {
 }
 
 function unknownOutcome({ request: { doing }, attempts: { lost: tried }, id }: Sending): ProaError {
-  const message = `Cannot tell whether it took effect: ${doing} was sent, and no answer came`;
+  const message = `Cannot tell whether it took effect: ${doing} was sent, and no response arrived`;
   if (id === null)
     return new ProaError("OUTCOME_UNKNOWN", message, {
-      hint: "look before you repeat it: proa kv get, proa cluster status",
+      hint: "check the outcome before you retry: proa kv get, proa cluster status",
       tried,
     });
   return new ProaError("OUTCOME_UNKNOWN", message, {

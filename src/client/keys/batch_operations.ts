@@ -36,7 +36,7 @@ const latest = { consistency: "linearizable", revision: null } as const;
 
 /** The operation that `value` describes. Throws INVALID_REQUEST or TOO_LARGE for what no node would take. */
 export function batchOperation(value: unknown): Operation<BatchResult> {
-  if (!isRecord(value)) throw invalid("an operation is an object");
+  if (!isRecord(value)) throw invalid("an operation must be an object");
   const { op } = value;
   const known = typeof op === "string" && Object.hasOwn(fieldsOfOp, op) ? fieldsOfOp[op] : undefined;
   if (known === undefined) throw invalid(`op is ${JSON.stringify(op)}, not put, get or del`);
@@ -54,9 +54,9 @@ export function putCommandOf(fields: Fields): PutCommand {
   const { if_absent: ifAbsent } = fields;
   if (ifAbsent !== undefined && typeof ifAbsent !== "boolean") throw invalid("if_absent is neither true nor false");
   const revision = revisionField(fields);
-  if (ifAbsent === true && revision !== null) throw invalid("if_absent and if_rev exclude each other");
+  if (ifAbsent === true && revision !== null) throw invalid("if_absent and if_rev are mutually exclusive");
   const [lease, ttlMs] = [leaseField(fields), ttlField(fields)];
-  if (lease !== null && ttlMs !== null) throw invalid("lease and ttl exclude each other");
+  if (lease !== null && ttlMs !== null) throw invalid("lease and ttl are mutually exclusive");
   return {
     key: neededBytes(fields, "key"),
     value: neededBytes(fields, "value"),
@@ -99,7 +99,7 @@ function deletionOf(fields: Fields): Operation<BatchResult> {
     if (key === null) throw invalid("del needs a key, a prefix, or a start");
     return mapped(deleteOperation({ key, ifRevision: revisionField(fields) }), result);
   }
-  if (key !== null) throw invalid("a key and a range exclude each other");
+  if (key !== null) throw invalid("a key and a range are mutually exclusive");
   if (revisionField(fields) !== null) throw invalid("if_rev is for one key, not for a range");
   return mapped(deleteRangeOperation(range), result);
 }
@@ -110,10 +110,10 @@ export function rangeOf(fields: Fields): KeyRange | null {
   const start = optionalBytes(fields, "start");
   const end = optionalBytes(fields, "end");
   if (prefix !== null) {
-    if (start !== null || end !== null) throw invalid("a prefix excludes start and end");
+    if (start !== null || end !== null) throw invalid("a prefix cannot be combined with start and end");
     return { start: prefix, end: prefixEnd(prefix) };
   }
-  if (end?.length === 0) throw invalid("the end is empty: leave it out for a range without an upper end");
+  if (end?.length === 0) throw invalid("the end is empty: omit it for a range without an upper end");
   return start === null && end === null ? null : { start: start ?? new Uint8Array(), end };
 }
 
@@ -135,9 +135,9 @@ export function optionalBytes(fields: Fields, name: string): Uint8Array | null {
   const [text, base64] = [fields[name], fields[`${name}_b64`]];
   if (text === undefined && base64 === undefined) return null;
   if (text !== undefined && base64 !== undefined) throw invalid(`${name} is given twice, as text and in base64`);
-  if (text !== undefined && typeof text !== "string") throw invalid(`${name} is no text`);
+  if (text !== undefined && typeof text !== "string") throw invalid(`${name} is not text`);
   if (text !== undefined && isHalfText(text)) {
-    throw invalid(`${name} has half a surrogate pair, which is no character: give its bytes as ${name}_b64`);
+    throw invalid(`${name} has an unpaired surrogate: give its bytes as ${name}_b64`);
   }
   const bytes = bytesOfJson(name, fields);
   if (bytes === null) throw invalid(`${name}_b64 is not base64`);

@@ -94,7 +94,7 @@ export function txnOperation(txn: Txn): Operation<TxnOutcome> {
       const missing = leaseError("run the transaction", result);
       if (missing !== null) throw missing;
       const { revision, body } = result;
-      if (body === undefined) throw new CorruptError("a result of a transaction without its steps");
+      if (body === undefined) throw new CorruptError("the transaction response has no operation results");
       const { succeeded, operations } = readTxnResult(body);
       const steps = succeeded ? branches.then : branches.else;
       return { succeeded, revision, results: operations.map((result, at) => resultOf(steps[at], result)) };
@@ -175,7 +175,7 @@ function comparisonOf(condition: TxnCondition): Comparison {
           ? (["lease", condition.lease] as const)
           : (["mod_revision", condition.modRevision] as const);
   if (Number.isSafeInteger(operand) && operand >= 0) return { ...about, target, relation, operand };
-  throw invalidCall(`Cannot compare: ${target} is ${operand}, not a whole number from 0`);
+  throw invalidCall(`Cannot compare: ${target} is ${operand}, not a non-negative integer`);
 }
 
 function comparedOf(condition: TxnCondition): Pick<Comparison, "key" | "end"> {

@@ -80,7 +80,7 @@ export class KeepAlive {
       if (!(error instanceof ProaError)) throw error;
       const denied = [error.message, ...error.tried].find((text) => error.exit === 8 || text.includes("token"));
       if (denied !== undefined) this.denial = ` (${denied})`;
-      if (error.code === "LEASE_NOT_FOUND") this.lose("its lease is over");
+      if (error.code === "LEASE_NOT_FOUND") this.lose("its lease has ended");
       else if (error.code === "NO_SPACE") this.lose("its space was removed");
       else if (!this.ended) this.renewAt(timers.now() + validity.ttlMs * pauseShare);
       return;

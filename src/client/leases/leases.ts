@@ -192,10 +192,10 @@ function shown({ id, ttlMs, remainingMs, bound, keyCount }: LeaseView): Lease {
 
 function checkedId(id: number): number {
   if (Number.isSafeInteger(id) && id > 0) return id;
-  throw invalidCall(`Cannot name a lease: ${id} is not a whole number from 1`);
+  throw invalidCall(`Invalid lease id: ${id} is not a positive integer`);
 }
 
 function checkedLimit(limit: number): number {
   if (Number.isSafeInteger(limit) && limit > 0) return Math.min(limit, leasesPageMax);
-  throw invalidCall(`Cannot list leases: the limit is ${limit}, not a whole number from 1`);
+  throw invalidCall(`Cannot list leases: the limit is ${limit}, not a positive integer`);
 }

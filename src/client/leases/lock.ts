@@ -73,7 +73,7 @@ export async function takeLock(name: string, options: LockOptions, ports: LockPo
   const { ttlMs = ttlMsDefault, holders = 1, value = "", onRenewed } = options;
   const prefix = lockKeyPrefix(name);
   if (!(Number.isSafeInteger(holders) && holders > 0)) {
-    throw invalidCall(`Cannot lock ${name}: ${holders} holders, not a whole number from 1`);
+    throw invalidCall(`Cannot lock ${name}: ${holders} holders, not a positive integer`);
   }
   const limit = new WaitLimit(options, { clock: ports.clock, name });
   try {

@@ -16,7 +16,7 @@ export class WaitLimit {
     { timeoutMs = Infinity, signal }: CallOptions,
     { clock, name }: { readonly clock: ClientClock; readonly name: string },
   ) {
-    if (!(timeoutMs > 0)) throw invalidCall(`Cannot wait for ${timeoutMs} ms: a timeout is positive`);
+    if (!(timeoutMs > 0)) throw invalidCall(`Cannot wait for ${timeoutMs} ms: the timeout must be positive`);
     this.clock = clock;
     this.given = signal;
     this.deadline = clock.now() + timeoutMs;
@@ -49,5 +49,5 @@ export class WaitLimit {
 }
 
 function tooLate(name: string, timeoutMs: number): NotAppliedError {
-  return new NotAppliedError("WAIT_TIMEOUT", `Cannot lock ${name}: others held it for all of the ${timeoutMs} ms`);
+  return new NotAppliedError("WAIT_TIMEOUT", `Cannot lock ${name}: it was still held after ${timeoutMs} ms`);
 }

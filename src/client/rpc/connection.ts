@@ -197,9 +197,9 @@ export class RpcConnection {
       this.finish(call, { kind: "notSent", reason: "no connection in time" });
       return;
     }
-    this.finish(call, { kind: "lost", reason: "no answer in time" });
+    this.finish(call, { kind: "lost", reason: "no response in time" });
     // The node answers within the time that the request names. If nothing came since, the connection is dead.
-    if (this.lastHeardAt < call.startedAt) this.disconnect("no answer in time");
+    if (this.lastHeardAt < call.startedAt) this.disconnect("no response in time");
   }
 
   /** Drops the socket and ends every request; the next one connects again. */

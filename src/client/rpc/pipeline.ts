@@ -264,7 +264,7 @@ export class Pipeline {
   private expire(call: Call): void {
     const { operation, refusal } = call;
     if (this.mayHaveLeft(call)) {
-      this.fail(call, unknownOutcome(operation.doing, triedOf(call, "no answer in time")));
+      this.fail(call, unknownOutcome(operation.doing, triedOf(call, "no response in time")));
     } else this.fail(call, refusal ?? noNodeServes(operation.doing, this.options.router.discovery.tried));
   }
 

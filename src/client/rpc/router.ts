@@ -216,7 +216,7 @@ export class Router {
       ...(authorization !== undefined && { authorization }),
     });
     this.probes.add(connection);
-    if (!setbacks.has(endpoint)) setbacks.set(endpoint, { reason: "no answer in time" });
+    if (!setbacks.has(endpoint)) setbacks.set(endpoint, { reason: "no response in time" });
     const startedAt = clock.now();
     const outcome = await new Promise<RpcOutcome>((resolve) => connection.request(statusRequest, resolve));
     if (!this.probes.has(connection)) return; // the search is over

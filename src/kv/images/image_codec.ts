@@ -142,7 +142,9 @@ export function formatOf(agreed: number): number {
 export function sectionCountOf(format: number): number {
   const known = formats.find((each) => each.format === format);
   if (known !== undefined) return known.sectionCount;
-  throw new CorruptError(`an image of format ${format}, and this proa knows only ${formatOf(levelKnown)}`);
+  throw new CorruptError(
+    `the snapshot has format ${format}, but this version of proa supports only ${formatOf(levelKnown)}`,
+  );
 }
 
 const flagDelete = 1;
@@ -161,7 +163,7 @@ export function writeImageHeader(writer: ByteWriter, header: Omit<ImageHeader, "
 
 /** Throws {@link CorruptError}. */
 export function readImageHeader(reader: ByteReader): ImageHeader {
-  if (reader.u32() !== magic) throw new CorruptError("not an image of a store");
+  if (reader.u32() !== magic) throw new CorruptError("not a key-value snapshot");
   const format = reader.u32();
   return {
     format,
@@ -225,7 +227,7 @@ export function writeChange(
 /** Throws {@link CorruptError}. */
 export function readChangeHead(reader: ByteReader): ChangeHead {
   const flags = reader.u8();
-  if (flags > (flagDelete | flagReplacedNothing)) throw new CorruptError(`flags ${flags} of a change`);
+  if (flags > (flagDelete | flagReplacedNothing)) throw new CorruptError(`a change has invalid flags ${flags}`);
   return {
     isDelete: (flags & flagDelete) !== 0,
     replacedNothing: (flags & flagReplacedNothing) !== 0,

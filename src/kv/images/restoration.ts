@@ -95,7 +95,7 @@ export class Restoration {
     pending.bytes(slice);
     const reader = new ByteReader(pending.peek());
     while (this.next !== null && reader.remaining >= this.next.bytes) this.next = this.next.take(reader);
-    if (this.next === null && reader.remaining > 0) throw new CorruptError("bytes after the end of the image");
+    if (this.next === null && reader.remaining > 0) throw new CorruptError("trailing bytes after the snapshot data");
     const taken = reader.position;
     if (taken === 0) return;
     this.checksum = crc32(pending.peek().subarray(0, taken), this.checksum);
@@ -106,7 +106,7 @@ export class Restoration {
 
   /** The state, once the whole image was pushed. Throws {@link CorruptError} when its end is missing. */
   finish(): StoreState {
-    if (this.next !== null) throw new CorruptError("the image is truncated");
+    if (this.next !== null) throw new CorruptError("the snapshot data is truncated");
     return this.state;
   }
 
@@ -114,7 +114,7 @@ export class Restoration {
     const header = readImageHeader(reader);
     const { appliedIndex, revision, compactedRevision, sessionFloor, savedCount } = header;
     if (appliedIndex !== this.appliedIndex) {
-      throw new CorruptError(`an image of index ${appliedIndex}, not of ${this.appliedIndex}`);
+      throw new CorruptError(`the snapshot has index ${appliedIndex}, expected ${this.appliedIndex}`);
     }
     this.state.keys.revision = revision;
     this.compactedRevision = compactedRevision;
@@ -134,7 +134,7 @@ export class Restoration {
   private takeSectionHead(reader: ByteReader): Part {
     const tag = reader.u8();
     const expected = sections[this.sectionCount];
-    if (tag !== expected) throw new CorruptError(`section ${tag} of the image is not known or not in its place`);
+    if (tag !== expected) throw new CorruptError(`snapshot section ${tag} is unknown or out of order`);
     const count = reader.u53();
     this.sectionCount++;
     this.itemCount += count;
@@ -206,9 +206,9 @@ export class Restoration {
         const bytes = reader.bytes(stamp.keyLength);
         const last = sorted.at(-1);
         if (last !== undefined && !keys.isAfter(bytes, last))
-          throw new CorruptError("the keys of the image are not in order");
-        if (stamp.modRevision > keys.revision) throw new CorruptError("a key of the image is younger than the image");
-        if (stamp.version === 0) throw new CorruptError("a key of the image that does not exist");
+          throw new CorruptError("the keys of the snapshot are not in order");
+        if (stamp.modRevision > keys.revision) throw new CorruptError("a key is newer than the snapshot");
+        if (stamp.version === 0) throw new CorruptError("the snapshot holds a nonexistent key");
         sorted.push(keys.restoreKey(bytes, stamp, reader.bytes(stamp.valueLength)));
       },
       end: () => {
@@ -228,7 +228,7 @@ export class Restoration {
         return readStamp(reader, stamp);
       },
       takeRest: (reader) => {
-        if (change.revision <= compactedRevision) throw new CorruptError("a change of the image that is compacted");
+        if (change.revision <= compactedRevision) throw new CorruptError("the snapshot holds a compacted change");
         const key = reader.bytes(stamp.keyLength);
         const value = reader.bytes(stamp.valueLength);
         history.addOlder(key, change, change.replacedNothing ? null : { stamp, value });
@@ -266,12 +266,13 @@ export class Restoration {
       takeHead: (reader) => {
         const lease = readLeaseState(reader);
         if (lease.renewal > this.leaseCount || !leases.restore(lease))
-          throw new CorruptError("a lease of the image that cannot be");
+          throw new CorruptError("the snapshot holds an invalid lease");
         return 0;
       },
       takeRest: () => undefined,
       end: () => {
-        if (!leases.restoreCount(this.leaseCount)) throw new CorruptError("a key of the image without its lease");
+        if (!leases.restoreCount(this.leaseCount))
+          throw new CorruptError("a key in the snapshot refers to a missing lease");
       },
     };
   }
@@ -281,12 +282,12 @@ export class Restoration {
       headBytes: levelBytes,
       takeHead: (reader) => {
         this.state.level = reader.u53();
-        if (this.state.level > levelKnown) throw new CorruptError("an image that only a newer proa knows");
+        if (this.state.level > levelKnown) throw new CorruptError("the snapshot requires a newer proa");
         return 0;
       },
       takeRest: () => undefined,
       end: () => {
-        if (this.state.level === 0) throw new CorruptError("an image without its level");
+        if (this.state.level === 0) throw new CorruptError("the snapshot has no feature level");
       },
     };
   }
@@ -324,12 +325,12 @@ export class Restoration {
 
   private takeEnd(reader: ByteReader): null {
     const tag = reader.u8();
-    if (tag !== endSection) throw new CorruptError(`section ${tag} of the image is not known or not in its place`);
+    if (tag !== endSection) throw new CorruptError(`snapshot section ${tag} is unknown or out of order`);
     const { itemCount, stateHash } = readImageEnd(reader);
     const checksum = crc32(this.pending.peek().subarray(0, reader.position), this.checksum);
-    if (reader.u32() !== checksum) throw new CorruptError("the image does not match its checksum");
+    if (reader.u32() !== checksum) throw new CorruptError("the snapshot data does not match its checksum");
     if (itemCount !== this.itemCount) throw new CorruptError(`${this.itemCount} of ${itemCount} items`);
-    if (stateHash !== this.state.hash()) throw new CorruptError("the image does not match its state hash");
+    if (stateHash !== this.state.hash()) throw new CorruptError("the snapshot data does not match its state hash");
     return null;
   }
 }

@@ -31,12 +31,12 @@ export class RestoredHistory {
     const { versions } = this.keys;
     const made = this.madeBy(key, change);
     if (made === noRow || versions.rows.modRevision(made) !== revision || versions.isTombstone(made) !== isDelete)
-      throw new CorruptError("a change of the image made nothing that is there");
-    if (revision > this.revisionMax) throw new CorruptError("the changes of the image are not in order");
+      throw new CorruptError("a change in the snapshot refers to a missing version");
+    if (revision > this.revisionMax) throw new CorruptError("the changes of the snapshot are not in order");
     let previous = noRow;
     if (replaced !== null) {
       const { stamp, value } = replaced;
-      if (stamp.modRevision >= revision) throw new CorruptError("a change of the image replaced what came later");
+      if (stamp.modRevision >= revision) throw new CorruptError("a change in the snapshot replaces a later version");
       previous = this.keys.restoreReplaced(made, stamp, value);
     }
     this.oldest.set(versions.rows.key(made), previous);
@@ -45,8 +45,7 @@ export class RestoredHistory {
 
   /** Gives the key space its history, once all changes came. */
   finish(compactedRevision: number): void {
-    if (compactedRevision > this.keys.revision)
-      throw new CorruptError("an image that is compacted beyond its revision");
+    if (compactedRevision > this.keys.revision) throw new CorruptError("the snapshot is compacted beyond its revision");
     const { changes, tombstones } = this;
     this.keys.history.restore({ compactedRevision, changes: changes.reverse(), tombstones });
   }

@@ -227,7 +227,7 @@ export class WebSocketStream implements ServerWebSocket, SwitchedProtocol {
     const isInOrder = isControl || (opcode === opcodes.continuation) === (this.fragments !== null);
     const isKnown = opcode <= opcodes.binary || (isControl && opcode <= opcodes.pong);
     const isRight = (first & 0x70) === 0 && (second & 0x80) !== 0 && isKnown && isWhole && isInOrder;
-    return isRight ? null : [1002, "a frame that breaks the protocol"];
+    return isRight ? null : [1002, "invalid WebSocket frame"];
   }
 }
 

@@ -131,7 +131,7 @@ export class GrpcClient {
         message: (bytes) => (answer = bytes),
         ended: (error) => {
           if (error === null && answer !== null) resolve(answer);
-          else reject(error ?? new GrpcError(grpcCodes.internal, "the server answered nothing"));
+          else reject(error ?? new GrpcError(grpcCodes.internal, "the server sent no response"));
         },
       });
       call.send(message);
@@ -275,7 +275,7 @@ export class GrpcClient {
     const message = fields.find(({ name }) => name === "grpc-message")?.value ?? "";
     if (status === "0") this.end(stream, null);
     else if (status === undefined)
-      this.end(stream, new GrpcError(grpcCodes.unknown, `the server answered HTTP ${http}`));
+      this.end(stream, new GrpcError(grpcCodes.unknown, `the server returned HTTP ${http}`));
     else this.end(stream, new GrpcError(Number(status), decodeURIComponent(message)));
   }
 

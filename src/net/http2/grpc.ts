@@ -396,8 +396,8 @@ class UnaryCall extends Call implements RequestReceiver, UnaryGrpcCall {
     const message = reader.next();
     const isMore = message !== null && reader.next() !== null;
     reader.release();
-    if (message === null) this.end({ code: grpcCodes.internal, message: "no message in a call that takes one" });
-    else if (isMore) this.end({ code: grpcCodes.internal, message: "more than one message in a call that takes one" });
+    if (message === null) this.end({ code: grpcCodes.internal, message: "a unary call has no request message" });
+    else if (isMore) this.end({ code: grpcCodes.internal, message: "a unary call has more than one request message" });
     else this.start(message);
   }
 }

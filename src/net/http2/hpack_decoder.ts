@@ -87,8 +87,7 @@ export class HpackDecoder {
     if (byte >= 0x40) return this.remember(this.literal(6));
     if (byte < 0x20) return this.literal(4);
     const size = this.number(5);
-    if (!isFirst || size > this.limits.tableBytes)
-      throw new CorruptError("a header table of a size that is not allowed");
+    if (!isFirst || size > this.limits.tableBytes) throw new CorruptError("invalid header table size");
     this.tableBytesMax = size;
     this.evict();
     return null;
@@ -120,7 +119,7 @@ export class HpackDecoder {
     const place = this.entries.length - (index - staticEntries.length);
     const entry =
       index <= staticEntries.length ? staticEntries[index - 1] : place < this.first ? undefined : this.entries[place];
-    if (entry === undefined) throw new CorruptError("a header that no table has");
+    if (entry === undefined) throw new CorruptError("invalid header table index");
     return entry;
   }
 
@@ -132,7 +131,7 @@ export class HpackDecoder {
     if (value < prefixMax) return value;
     for (let factor = 1; ; factor *= 128) {
       const byte = block[this.at++];
-      if (byte === undefined) throw new CorruptError("a header block that is cut off");
+      if (byte === undefined) throw new CorruptError("a header block is truncated");
       value += (byte & 0x7f) * factor;
       if (value > numberMax || factor > numberMax)
         throw new CorruptError("a number in a header block that is too large");
@@ -161,8 +160,7 @@ export class HpackDecoder {
     const length = this.number(7);
     const start = this.at;
     this.at += length;
-    if (this.at > this.block.length || start > this.block.length)
-      throw new CorruptError("a header block that is cut off");
+    if (this.at > this.block.length || start > this.block.length) throw new CorruptError("a header block is truncated");
     return start;
   }
 }

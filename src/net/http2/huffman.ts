@@ -41,14 +41,14 @@ export function huffmanText(bytes: Uint8Array, start: number, end: number): stri
   for (let at = start; at < end; at++) {
     const byte = bytes[at] ?? 0;
     const high = steps[place * 16 + (byte >> 4)] ?? failed;
-    if (high === failed) throw new CorruptError("a text in a code that does not exist");
+    if (high === failed) throw new CorruptError("invalid Huffman code");
     if (high > 255) text += String.fromCharCode((high >> 8) - 1);
     const low = steps[(high & 255) * 16 + (byte & 15)] ?? failed;
-    if (low === failed) throw new CorruptError("a text in a code that does not exist");
+    if (low === failed) throw new CorruptError("invalid Huffman code");
     if (low > 255) text += String.fromCharCode((low >> 8) - 1);
     place = low & 255;
   }
-  if (isEnd[place] !== 1) throw new CorruptError("a text that ends within a code");
+  if (isEnd[place] !== 1) throw new CorruptError("truncated Huffman code");
   return text;
 }
 
@@ -60,12 +60,12 @@ export function huffmanLength(bytes: Uint8Array, start: number, end: number): nu
     const byte = bytes[at] ?? 0;
     const high = steps[place * 16 + (byte >> 4)] ?? failed;
     const low = high === failed ? failed : (steps[(high & 255) * 16 + (byte & 15)] ?? failed);
-    if (low === failed) throw new CorruptError("a text in a code that does not exist");
+    if (low === failed) throw new CorruptError("invalid Huffman code");
     if (high > 255) length++;
     if (low > 255) length++;
     place = low & 255;
   }
-  if (isEnd[place] !== 1) throw new CorruptError("a text that ends within a code");
+  if (isEnd[place] !== 1) throw new CorruptError("truncated Huffman code");
   return length;
 }
 

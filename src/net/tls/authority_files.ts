@@ -35,8 +35,8 @@ export async function writeAuthority({ directory, name, days, isRenewal }: Autho
   const paths = authorityPaths(directory);
   const isThere = existsSync(paths.cert) || existsSync(paths.key);
   if (isThere && !isRenewal) {
-    throw new ProaError("LOCAL_RESOURCE", `Cannot make an authority: ${directory} has one already`, {
-      hint: "sign with it: proa cert node, proa cert client; or let another take its place, step by step, with --renew",
+    throw new ProaError("LOCAL_RESOURCE", `Cannot create a CA: ${directory} already has one`, {
+      hint: "issue certificates with proa cert node or proa cert client, or rotate the CA with --renew",
     });
   }
   const until = new Date(Date.now() + days * dayMs);
@@ -69,7 +69,7 @@ export function readSigner(
   for (const path of [paths.cert, paths.key]) {
     if (existsSync(path)) continue;
     throw tlsError(`Cannot sign: there is no ${path}`, {
-      hint: "make an authority with proa cert ca, or name yours with --ca FILE --ca-key FILE",
+      hint: "create a CA with proa cert ca, or specify yours with --ca FILE --ca-key FILE",
     });
   }
   const { certificates } = readPemFile(paths.cert);
@@ -77,15 +77,15 @@ export function readSigner(
   const key = parseKey(keyFile);
   const own = certificates.find((pem) => parseCertificate(pem, paths.cert).checkPrivateKey(key));
   if (own === undefined) {
-    throw tlsError(`Cannot sign: the key in ${paths.key} belongs to no certificate in ${paths.cert}`, {
-      hint: "name the key of the authority with --ca-key",
+    throw tlsError(`Cannot sign: the key in ${paths.key} matches no certificate in ${paths.cert}`, {
+      hint: "specify the CA's key with --ca-key",
     });
   }
   const certificate = parseCertificate(own, paths.cert);
   const { until, name } = factsOf(certificate);
   if (!mayTheySign(certificate)) {
-    throw tlsError(`Cannot sign: the certificate of ${name} in ${paths.cert} is not that of an authority`, {
-      hint: "make an authority with proa cert ca",
+    throw tlsError(`Cannot sign: the certificate of ${name} in ${paths.cert} is not a CA certificate`, {
+      hint: "create a CA with proa cert ca",
     });
   }
   const pem = key.export({ type: "pkcs8", format: "pem" });
@@ -132,7 +132,7 @@ function write(directory: string, paths: { readonly cert: string; readonly key: 
     const code = errorCode(error);
     if (code === null) throw error;
     throw new ProaError("LOCAL_RESOURCE", `Cannot write certificates to ${directory}: ${code}`, {
-      hint: "name another directory with --dir",
+      hint: "specify another directory with --dir",
       cause: error,
     });
   }

@@ -19,12 +19,9 @@ export function checkMaterial(material: ClientMaterial, paths: TlsPaths, usages:
   const key = parseKey({ path: keyPath, certificates: [], keys: [material.key ?? ""] });
   const { name } = factsOf(own);
   if (!own.checkPrivateKey(key)) {
-    throw tlsError(
-      `Cannot use the certificate of ${name} in ${paths.cert}: the key in ${keyPath} belongs to another one`,
-      {
-        hint: "name the key that was made with it, by --key",
-      },
-    );
+    throw tlsError(`Cannot use the certificate of ${name} in ${paths.cert}: the key in ${keyPath} does not match it`, {
+      hint: "specify the matching key with --key",
+    });
   }
   refuse(dateProblem(own, paths.cert));
   refuse(usageProblem(own, paths.cert, usages));
@@ -54,13 +51,13 @@ function dateProblem(certificate: X509Certificate, path: string): ProaError | nu
     now > until.getTime()
       ? `expired ${instantText(until)}`
       : now < from.getTime()
-        ? `is not in force yet: it begins ${instantText(from)}`
+        ? `is not valid yet: its validity begins ${instantText(from)}`
         : null;
   if (reason === null) return null;
   const hint =
     now < from.getTime()
-      ? "look whether the clock of this machine is right: date"
-      : `make another one: proa cert ${isAuthority ? "ca" : "node, or proa cert client"}`;
+      ? "check the clock of this machine: date"
+      : `issue a new certificate: proa cert ${isAuthority ? "ca" : "node, or proa cert client"}`;
   return tlsError(`Cannot use ${path}: the certificate of ${name} ${reason}`, { hint });
 }
 
@@ -69,7 +66,7 @@ function usageProblem(certificate: X509Certificate, path: string, wanted: readon
   const missing = usages === null ? undefined : wanted.find((usage) => !usages.includes(usage));
   if (missing === undefined) return null;
   return tlsError(`Cannot use ${path}: the certificate of ${name} is not for a ${missing}`, {
-    hint: "nodes serve and ask each other: their certificates need the extended key usages serverAuth and clientAuth, as proa cert node makes them",
+    hint: "node certificates need the extended key usages serverAuth and clientAuth; proa cert node sets both",
   });
 }
 
@@ -93,9 +90,9 @@ function issuerProblem(
   const { issuer } = factsOf(current);
   const trusted = known.authorities.map((authority) => factsOf(authority).name).join(", ");
   return tlsError(
-    `Cannot use ${cert}: the certificate of ${name} was signed by ${issuer}, and ${ca} is of ${trusted}`,
+    `Cannot use ${cert}: the certificate of ${name} was signed by ${issuer}, but ${ca} contains ${trusted}`,
     {
-      hint: "name the authority that signed it with --ca, or let yours sign another: proa cert node, proa cert client",
+      hint: "specify the issuing CA with --ca, or issue a new certificate with proa cert node or proa cert client",
     },
   );
 }

@@ -35,7 +35,8 @@ function problemOf({ raw }: PeerCertificate, reason: string): string {
   const { name, issuer, from, until, usages } = factsOf(parseCertificate(raw, "the client"));
   const now = Date.now();
   if (now > until.getTime()) return `the certificate of ${name} expired ${instantText(until)}`;
-  if (now < from.getTime()) return `the certificate of ${name} is not in force yet: it begins ${instantText(from)}`;
+  if (now < from.getTime())
+    return `the certificate of ${name} is not valid yet: its validity begins ${instantText(from)}`;
   if (usages?.includes("client") === false) return `the certificate of ${name} is for a server, and not for a client`;
   if (/ISSUER|VERIFY|SELF_SIGNED|SIGNATURE/i.test(reason))
     return `the certificate of ${name} was signed by ${issuer}, which this node does not trust`;

@@ -40,7 +40,7 @@ export async function certificateOf(
   const shown = await shownBy(endpoint, material);
   if (shown === "plain") throw speaksPlain(endpoint);
   if (shown === null) {
-    throw new ProaError("UNREACHABLE", `Cannot ask ${endpoint} for its certificate: nothing answers with one`, {
+    throw new ProaError("UNREACHABLE", `Cannot get the certificate of ${endpoint}: no TLS server responds`, {
       hint: "see which nodes serve: proa cluster status",
     });
   }
@@ -52,8 +52,10 @@ export async function certificateOf(
 }
 
 function speaksPlain(endpoint: string): ProaError {
-  return tlsError(`Cannot speak TLS with ${endpoint}: it answers in another protocol`, {
-    hint: `a node without a certificate speaks plain HTTP: leave out --ca and --cert, PROA_CA and PROA_CERT, or start it with --cert`,
+  return tlsError(`Cannot connect to ${endpoint} with TLS: the server uses another protocol`, {
+    hint:
+      "a node without a certificate speaks plain HTTP: omit --ca and --cert, PROA_CA and PROA_CERT, or start " +
+      "it with --cert",
   });
 }
 
@@ -108,23 +110,23 @@ function problemOf(
     tlsError(`Cannot trust ${endpoint}: the certificate of ${name} ${reason}`, { hint });
   const now = Date.now();
   if (now > until.getTime())
-    return refuse(`expired ${instantText(until)}`, "make another one for this node: proa cert node");
+    return refuse(`expired ${instantText(until)}`, "issue a new certificate for this node: proa cert node");
   if (now < from.getTime())
     return refuse(
-      `is not in force yet: it begins ${instantText(from)}`,
-      "look whether the clock of this machine is right: date",
+      `is not valid yet: its validity begins ${instantText(from)}`,
+      "check the clock of this machine: date",
     );
   if (ca === null && !isTrusted)
     return refuse(
-      `was signed by ${issuer}, which this machine does not know`,
-      "name the authority of the cluster: --ca ca.crt",
+      `was signed by ${issuer}, which this machine does not trust`,
+      "specify the cluster's CA: --ca ca.crt",
     );
   const authorities = splitPem(ca ?? "").map((pem) => parseCertificate(pem, path ?? ""));
   if (!isTrusted && !authorities.some((authority) => hasSigned(authority, certificate))) {
     const trusted = authorities.map((authority) => factsOf(authority).name).join(", ");
     return refuse(
-      `was signed by ${issuer}, and ${path ?? "--ca"} is of ${trusted}`,
-      "name the authority of this cluster with --ca",
+      `was signed by ${issuer}, but ${path ?? "--ca"} contains ${trusted}`,
+      "specify this cluster's CA with --ca",
     );
   }
   const withoutRoot = isTrusted ? null : missingRoot(ca ?? "", path ?? "--ca");
@@ -133,7 +135,7 @@ function problemOf(
     const names = alternativeNames.map((alternative) => alternative.replace(/^(?:DNS|IP):/, "")).join(", ");
     return refuse(
       `is for ${names === "" ? "no host" : names}, and not for ${host}`,
-      `name it so, or make one for this host: proa cert node ${host}`,
+      `connect by a name in the certificate, or issue one for this host: proa cert node ${host}`,
     );
   }
   return null;

@@ -24,7 +24,7 @@ export function completePaths({ ca, cert, key }: TlsPaths): TlsPaths {
 export function readMaterial({ ca, cert, key }: TlsPaths): ClientMaterial {
   if (cert === null && key !== null)
     throw tlsError(`Cannot use the key in ${key} without its certificate`, {
-      hint: "name the certificate with --cert",
+      hint: "specify the certificate with --cert",
     });
   return {
     ...(ca === null ? {} : { ca: certificatesIn(ca, "--ca") }),
@@ -36,7 +36,7 @@ function certificatesIn(path: string, option: string): string {
   const { certificates } = readPemFile(path);
   if (certificates.length > 0) return certificates.join("");
   throw tlsError(`Cannot use ${path} for ${option}: it holds a key and no certificate`, {
-    hint: "the key belongs to --key",
+    hint: "pass the key with --key",
   });
 }
 
@@ -44,8 +44,10 @@ function keyIn(path: string, cert: string): string {
   const { keys } = readPemFile(path);
   const [key] = keys;
   if (key !== undefined) return key;
-  const reason = path === cert ? "its key is neither in it nor beside it" : `there is no key in ${path}`;
-  throw tlsError(`Cannot use the certificate in ${cert}: ${reason}`, { hint: "name the file of the key with --key" });
+  const reason = path === cert ? "its private key is not in the file or next to it" : `there is no key in ${path}`;
+  throw tlsError(`Cannot use the certificate in ${cert}: ${reason}`, {
+    hint: "specify the file of the key with --key",
+  });
 }
 
 /** A text that changes when one of the files does. */

@@ -113,11 +113,13 @@ function childrenOf(parent: Pick<DerValue, "content"> | undefined): readonly Der
 /** The private key in `file`. Throws TLS_FAILED where it has none that can be used. */
 export function parseKey({ path, keys: [pem] }: PemFile): KeyObject {
   if (pem === undefined)
-    throw tlsError(`Cannot use ${path}: it holds no private key`, { hint: "name the key with --key" });
+    throw tlsError(`Cannot use ${path}: it holds no private key`, { hint: "specify the key with --key" });
   if (pem.includes("ENCRYPTED")) {
     const file = quoteWord(path);
     throw tlsError(`Cannot use the key in ${path}: it is encrypted with a password`, {
-      hint: `write it without one, for this user alone: (umask 077; openssl pkey -in ${file} -out plain.key)`,
+      hint:
+        `write a decrypted copy that only this user can read: (umask 077; openssl pkey -in ${file} -out ` +
+        "plain.key)",
     });
   }
   try {

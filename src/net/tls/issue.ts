@@ -125,9 +125,13 @@ function algorithmOf({ asymmetricKeyType, asymmetricKeyDetails }: KeyObject): Al
   if (asymmetricKeyType === "ed25519") return { name: "Ed25519" };
   const curve = curves[asymmetricKeyDetails?.namedCurve ?? ""];
   if (curve !== undefined) return { name: "ECDSA", ...curve };
-  throw new ProaError("USAGE", `Cannot sign with this key: it is of the kind ${String(asymmetricKeyType)}`, {
-    hint: "an authority signs with a key of RSA, of the curves P-256, P-384 and P-521, or of Ed25519",
-  });
+  throw new ProaError(
+    "USAGE",
+    `Cannot sign with this key: the key type ${String(asymmetricKeyType)} is not supported`,
+    {
+      hint: "a CA key must be RSA, P-256, P-384, P-521 or Ed25519",
+    },
+  );
 }
 
 /** By the names of OpenSSL. */

@@ -86,13 +86,13 @@ export class NodeTls {
 
 function wholeMaterial({ ca, cert, key }: ClientMaterial, needsCa: boolean): TlsMaterial {
   if (cert === undefined || key === undefined)
-    throw tlsError("Cannot speak TLS without a certificate", {
-      hint: "name it with --cert, as proa cert node has made it",
+    throw tlsError("TLS requires a certificate", {
+      hint: "issue one with proa cert node, and pass it with --cert",
     });
   if (ca !== undefined) return { ca, cert, key };
   // An empty list would select the system trust store. The node's own certificate has signed nothing.
   if (!needsCa) return { ca: splitPem(cert)[0] ?? cert, cert, key };
-  throw tlsError("Cannot speak TLS without the authority that has signed the certificates of the cluster", {
-    hint: "name it with --ca, or put it beside the certificate as ca.crt",
+  throw tlsError("TLS requires the cluster's CA certificate", {
+    hint: "pass it with --ca, or put it next to the certificate as ca.crt",
   });
 }

@@ -70,7 +70,7 @@ export class PeerTls {
 
 /** Why a client with a certificate is no node. */
 function problemOf({ certificate, certificateProblem }: ClientConnection): string | null {
-  if (certificate === null) return certificateProblem ?? "it has shown no certificate";
+  if (certificate === null) return certificateProblem ?? "it presented no certificate";
   return certificate.isServer
     ? null
     : `the certificate of ${certificate.commonName} is for a client, and not for a node`;

@@ -74,7 +74,7 @@ function blocksIn(path: string, bytes: Uint8Array): readonly Block[] {
   const blocks = [...found].map(([, label = "", content = ""]) => ({ label, lines: linesOf(content) }));
   const isCutOff = blocks.length === 0 && text.includes("-----BEGIN ");
   if (isCutOff)
-    throw tlsError(`Cannot use ${path}: it ends in the middle`, {
+    throw tlsError(`Cannot use ${path}: the file is truncated`, {
       hint: "copy all of it, with the line that begins with -----END",
     });
   return blocks;
@@ -132,18 +132,18 @@ function afterHeader(bytes: Uint8Array, at: number): number {
 
 function meaningOf(label: string): string {
   if (label.endsWith("CERTIFICATE REQUEST"))
-    return "it holds a request for a certificate, which an authority has yet to sign";
+    return "it holds a certificate signing request, which a CA must sign first";
   if (label === "PKCS12") return "it is a PKCS#12 file";
   if (label === "PKCS7") return "it is a PKCS#7 file";
-  if (label === "OPENSSH PRIVATE KEY") return "it holds a key of SSH";
+  if (label === "OPENSSH PRIVATE KEY") return "it holds an SSH key";
   return `it holds a ${label.toLowerCase()}, and neither certificate nor private key`;
 }
 
 function hintFor(label: string, path: string): string {
   const file = quoteWord(path);
-  if (label === "PKCS12") return `take certificate and key out of it: openssl pkcs12 -in ${file} -nodes -out node.pem`;
-  if (label === "PKCS7") return `take the certificates out of it: openssl pkcs7 -print_certs -in ${file} -out node.pem`;
-  return "name a file in PEM or DER; proa cert makes some";
+  if (label === "PKCS12") return `extract the certificate and key: openssl pkcs12 -in ${file} -nodes -out node.pem`;
+  if (label === "PKCS7") return `extract the certificates: openssl pkcs7 -print_certs -in ${file} -out node.pem`;
+  return "specify a PEM or DER file, or create one with proa cert";
 }
 
 function bytesOf(path: string): Uint8Array {
@@ -164,5 +164,5 @@ function bytesOf(path: string): Uint8Array {
 const unreadable: Readonly<Record<string, string>> = {
   ENOENT: "there is no such file",
   EISDIR: "it is a directory",
-  EACCES: "this user may not read it",
+  EACCES: "permission denied",
 };

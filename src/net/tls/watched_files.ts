@@ -46,10 +46,10 @@ export class WatchedFiles<M extends ClientMaterial> implements TlsCredentials<M>
     const { logger, paths } = this.options;
     try {
       this.material = this.read();
-      logger.log("info", "certificates read again", { file: paths.cert, expires: this.expiry() });
+      logger.log("info", "certificates reloaded", { file: paths.cert, expires: this.expiry() });
     } catch (error) {
       if (!(error instanceof ProaError)) reportInternalError("certificate", error);
-      else logger.log("warn", "new certificates cannot be used yet, the old ones stay", { reason: error.message });
+      else logger.log("warn", "new certificates cannot be used yet, keeping the old ones", { reason: error.message });
     }
     return this.material;
   }

@@ -45,7 +45,7 @@ const accesses = ["read", "write", "readwrite"] as const;
 const rootName = "root";
 
 /** Its hashes are of another kind than those that nodes keep. */
-const foreignHash = new EtcdError(grpcCodes.unimplemented, "etcdserver: a password is taken as it is, not as a hash");
+const foreignHash = new EtcdError(grpcCodes.unimplemented, "etcdserver: hashed passwords are not supported");
 
 export function authService(): readonly Rpc[] {
   return [...enforcement(), ...users(), ...roles()];

@@ -97,7 +97,7 @@ export function maintenanceService(): readonly Rpc[] {
       DowngradeRequest,
       DowngradeResponse,
       async () => {
-        throw notHere("a cluster goes back to an older proa as docs/operating/upgrading.md says");
+        throw notHere("to downgrade proa, see docs/operating/upgrading.md");
       },
     ),
     streaming(
@@ -220,7 +220,7 @@ class SnapshotSender implements StreamReceiver<unknown> {
     await ensureRoot(this.context); // it holds the digests of all passwords
     const { node, group, space } = this.context.service;
     if (!node.hosts(group))
-      throw new EtcdError(grpcCodes.unavailable, `etcdserver: this node does not have the space ${space}`);
+      throw new EtcdError(grpcCodes.unavailable, `etcdserver: this node does not host the space ${space}`);
     // As in etcd, a snapshot is the state that this member has applied, and needs no quorum.
     const snapshot = await (group === 0 ? openBackup : openSnapshot)(callOf(this.context), "stale");
     const hash = createHash("sha256");

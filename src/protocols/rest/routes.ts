@@ -207,8 +207,8 @@ function refuseId(headers: RequestHeaders, what: string): void {
   if (!headers.has("idempotency-key")) return;
   throw invalidRequest(
     `${what} with an Idempotency-Key`,
-    "this request does not take one",
-    "leave it out, or write with PUT, DELETE, POST /v1/txn or POST /v1/leases",
+    "this request does not support the header",
+    "omit it, or write with PUT, DELETE, POST /v1/txn or POST /v1/leases",
   );
 }
 

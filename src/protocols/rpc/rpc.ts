@@ -256,7 +256,7 @@ class RpcSession implements WebSocketReceiver {
   private isTooSlow(): boolean {
     if (this.socket.bufferedBytes <= this.options.context.limits.unreadBytesMax) return false;
     this.options.counters.slowClientsClosed++;
-    this.drop(1013, "too many answers are unread");
+    this.drop(1013, "too many responses are unread");
     return true;
   }
 
@@ -271,11 +271,11 @@ class RpcSession implements WebSocketReceiver {
 function frameProblem({ timeoutMs, count, body, kind }: RpcRequest, limits: ServiceLimits): ProaError | null {
   if (timeoutMs < 1 || timeoutMs > limits.timeoutMsMax)
     return invalidRequest(kind, `the timeout is ${timeoutMs} ms, not from 1 to ${limits.timeoutMsMax}`);
-  if (kind === "status" && body.length + count > 0) return invalidRequest("tell the status", "the request has a body");
+  if (kind === "status" && body.length + count > 0) return invalidRequest("get the status", "the request has a body");
   if (kind !== "watch") return null;
   const check = validateQueries(body);
   if (!check.ok) return new ProaError(check.code, check.message);
-  if (check.count !== count) return invalidRequest(kind, `the request announces ${count} and holds ${check.count}`);
+  if (check.count !== count) return invalidRequest(kind, `the request declares ${count} but holds ${check.count}`);
   return count === 1 ? null : invalidRequest("watch", `the request holds ${count} queries, not one`);
 }
 

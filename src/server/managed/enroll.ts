@@ -36,7 +36,7 @@ export async function enroll(settings: NodeSettings, options: ManagedOptions, lo
   if (init && advertise === null)
     throw usage("--init requires --advertise", "add the name or address by which other hosts reach this host");
   if (init && typeof token?.caFingerprint === "string")
-    throw usage("This join token belongs to an existing cluster", "leave out --init to join that cluster");
+    throw usage("This join token belongs to an existing cluster", "omit --init to join that cluster");
   if (!init && join.length === 0)
     throw usage("A join token requires --join or --init", "add --join with the address of a member");
   if (join.length > 0 && token === null)

@@ -207,7 +207,7 @@ function refuseForeignToken(pki: PkiDirectory, options: ManagedOptions): void {
   const ca = pki.authority()?.cert;
   if (pinned === null || ca === undefined || pinned === fingerprintOf(ca)) return;
   throw new ProaError("DATA_FOREIGN", `The join token is for a cluster with another CA than ${pki.path("ca.crt")}`, {
-    hint: "join with an empty --data directory, or leave out the token to restart the existing node",
+    hint: "join with an empty --data directory, or omit the token to restart the existing node",
   });
 }
 

@@ -4,22 +4,22 @@ import { shownKey } from "../../client/keys/key_text.ts";
 import { ProaError } from "../../lib/errors.ts";
 import { prefixEnd } from "../../lib/key_order.ts";
 
-const signIn = "name a user: --user NAME, or PROA_USER and PROA_PASSWORD; over HTTP with Authorization";
+const signIn = "specify a user: --user NAME, or PROA_USER and PROA_PASSWORD; over HTTP with Authorization";
 
 export function unauthorized(reason: string, hint = signIn): ProaError {
   return new ProaError("UNAUTHORIZED", `Cannot serve the request: ${reason}`, { hint });
 }
 
-export const noUser = (): ProaError => unauthorized("this cluster has users, and it names none");
+export const noUser = (): ProaError => unauthorized("authentication is required");
 
 /** The same for a name that does not exist, so that nobody learns which do. */
 export const wrongPassword = (): ProaError =>
-  unauthorized("the name or the password is wrong", "names are as proa user ls shows them");
+  unauthorized("the name or the password is wrong", "proa user ls lists the user names");
 
 export const badToken = (): ProaError =>
-  unauthorized("the token was not given by this cluster, or not for the present password", newToken);
+  unauthorized("the token was not issued by this cluster, or the password has changed", newToken);
 export const expiredToken = (): ProaError => unauthorized("the token has expired", newToken);
-const newToken = "POST /v1/auth/token gives a new one for a name and a password";
+const newToken = "get a new token with POST /v1/auth/token";
 
 export const badAuthorization = (): ProaError =>
   unauthorized(
@@ -29,7 +29,7 @@ export const badAuthorization = (): ProaError =>
 
 export const unknownCertificate = (name: string): ProaError =>
   unauthorized(
-    `its certificate is of ${JSON.stringify(name)}, and there is no such user`,
+    `the client certificate is for ${JSON.stringify(name)}, and there is no such user`,
     `proa user add ${name} --no-password`,
   );
 
@@ -43,23 +43,23 @@ export function barred(from: string, waitMs: number): ProaError {
 
 export const busy = (): ProaError =>
   new ProaError("OVERLOADED", "Cannot check the password: too many are being checked", {
-    hint: "try again, or take a token once and use that: POST /v1/auth/token",
+    hint: "try again, or get a token and reuse it: POST /v1/auth/token",
   });
 
 /** The error for a user that lacks a right, which it names. */
 export function forbidden(user: string, lack: Lack): ProaError {
   if (lack.kind === "root") {
-    return new ProaError("FORBIDDEN", `Cannot do that: user ${user} does not have the role root`, {
-      hint: `a user with that role can do it, or give it: proa user grant ${user} root`,
+    return new ProaError("FORBIDDEN", `Permission denied: user ${user} does not have the role root`, {
+      hint: `ask a user with that role to do it, or to grant the role: proa user grant ${user} root`,
     });
   }
   const what = lack.kind === "key" ? shownKey(lack.key) : shownRange(lack.range);
   const option = lack.kind === "key" ? what : `${shownKey(lack.range.start)} …`;
   return new ProaError(
     "FORBIDDEN",
-    `Cannot ${lack.access} ${what}: user ${user} lacks the right to ${lack.access} it`,
+    `Cannot ${lack.access} ${what}: user ${user} lacks permission to ${lack.access} it`,
     {
-      hint: `root can give it to one of the roles of ${user}: proa role grant ROLE ${lack.access} ${option}`,
+      hint: `root can grant it to one of the roles of ${user}: proa role grant ROLE ${lack.access} ${option}`,
     },
   );
 }
@@ -74,7 +74,7 @@ function shownRange({ start, end }: { readonly start: Uint8Array; readonly end: 
 
 /** Names no key, because the user may not know that the key exists. */
 export function unreadableLease(user: string): ProaError {
-  return new ProaError("FORBIDDEN", `Cannot show the lease: user ${user} lacks the right to read one of its keys`, {
+  return new ProaError("FORBIDDEN", `Cannot show the lease: user ${user} lacks permission to read one of its keys`, {
     hint: "proa lease ls shows leases without their keys",
   });
 }

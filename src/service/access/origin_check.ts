@@ -96,8 +96,8 @@ function isSameHost(a: string, b: string): boolean {
 
 function forbidden(what: "host" | "origin", value: string): ProaError {
   const shown = JSON.stringify(value.slice(0, 100));
-  const reason = { host: `this node has no name like ${shown}`, origin: `a page of ${shown} may not use this cluster` };
+  const reason = { host: `the host name ${shown} is not allowed`, origin: `the origin ${shown} is not allowed` };
   return new ProaError("FORBIDDEN", `Cannot serve the request: ${reason[what]}`, {
-    hint: "if it is yours, start the nodes with --allowed-hosts and its name; by an IP address every node can be asked",
+    hint: "if you trust this host name, add it to --allowed-hosts; nodes are always reachable by IP address",
   });
 }

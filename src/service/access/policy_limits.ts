@@ -27,7 +27,7 @@ function checkChange(change: RulesChange): Refused | null {
   if (change.kind === "enable" && change.secret.length < tokenSecretBytesMin)
     return refused(
       "INVALID_REQUEST",
-      `Cannot enable users: the token secret has fewer than ${tokenSecretBytesMin} bytes`,
+      `Cannot enable authentication: the token secret has fewer than ${tokenSecretBytesMin} bytes`,
     );
   if (change.kind !== "allow") return null;
   const { start, end } = change.right;
@@ -37,7 +37,9 @@ function checkChange(change: RulesChange): Refused | null {
 /** Names appear in files, in headers and in client certificates. */
 function checkName(what: "user" | "role", name: string): Refused | null {
   if (name !== "" && Buffer.byteLength(name) <= nameBytesMax && !/[\p{Cc}:,]|^\s|\s$/u.test(name)) return null;
-  const rule = `a name has 1 to ${nameBytesMax} bytes, no colon, comma or control character, and no blank at its ends`;
+  const rule =
+    `a name has 1 to ${nameBytesMax} bytes, no colon, comma or control character, and no leading or trailing ` +
+    "space";
   return refused("INVALID_REQUEST", `Cannot add the ${what} ${JSON.stringify(name.slice(0, nameBytesMax))}: ${rule}`);
 }
 

@@ -26,7 +26,7 @@ export const rangeBody = z.strictObject(rangeFields);
 export const rightBody = z.strictObject({ access: z.enum(accesses), ...rangeFields });
 
 const invalid = invalidRequestTo(
-  "read the right",
+  "read the permission",
   'for example {"access":"read","prefix":"app/"}, with key, prefix, or start and end',
 );
 
@@ -43,7 +43,7 @@ export function rangeOf(body: z.infer<typeof rangeBody>): KeyRange {
   };
   const [key, prefix, start, end] = [bytes("key"), bytes("prefix"), bytes("start"), bytes("end")];
   if ([key !== null, prefix !== null, start !== null || end !== null].filter(Boolean).length !== 1)
-    throw invalid("it names no keys, or names them in two ways");
+    throw invalid("it needs exactly one key, prefix or range");
   if (key?.length === 0) throw invalid("the key is empty");
   if (key !== null) return { start: key, end: successor(key) };
   if (prefix !== null) return { start: prefix, end: prefixEnd(prefix) };

@@ -33,10 +33,7 @@ const openPaths: ReadonlySet<string> = new Set(["/livez", "/readyz", "/v1/join"]
 export function checkClient(client: ClientConnection, path: string, tls: Omit<ServiceTls, "security">): void {
   if (!client.isEncrypted) {
     if (tls.acceptsPlain) return;
-    throw unauthorized(
-      "this node speaks TLS only",
-      "name the authority of the cluster, as with --ca ca.crt, or write https://",
-    );
+    throw unauthorized("this node requires TLS", "specify the cluster's CA with --ca ca.crt, or use https://");
   }
   if (openPaths.has(path)) return;
   const problem = tls.clientProblem?.(client, path) ?? null;
@@ -45,11 +42,11 @@ export function checkClient(client: ClientConnection, path: string, tls: Omit<Se
   if (client.certificateProblem !== null)
     throw unauthorized(
       client.certificateProblem,
-      "make another one with the authority of the cluster: proa cert client NAME",
+      "issue a new certificate with the cluster's CA: proa cert client NAME",
     );
   throw unauthorized(
-    "the client has shown no certificate",
-    "make one with the authority of the cluster, proa cert client NAME, and name it with --cert",
+    "the client presented no certificate",
+    "issue one with the cluster's CA (proa cert client NAME), and pass it with --cert",
   );
 }
 

@@ -69,8 +69,7 @@ export const signIn = operation<
     const caller = new Caller(call.caller.from, { authorization: `Basic ${basic}`, commonName: null });
     await access.identify(caller);
     if (!access.rules.enabled || access.problemWithNeed(caller, "user") !== null) await access.renew(caller);
-    if (!access.rules.enabled)
-      throw invalidRequest("sign in", "this cluster has no users enabled", "no token is needed");
+    if (!access.rules.enabled) throw invalidRequest("sign in", "authentication is not enabled", "no token is needed");
     const denial = access.problemWithNeed(caller, "user");
     const user = caller.user === name ? access.rules.users.get(name) : undefined;
     if (denial !== null || user === undefined) throw deny({ ...call, caller }, denial ?? wrongPassword());
@@ -116,9 +115,9 @@ export async function disableUsers(call: Call): Promise<void> {
 export async function digestOfPassword(password: string | null): Promise<Uint8Array> {
   if (password === null) return new Uint8Array(0);
   if (password === "")
-    throw invalidRequest("take the password", "it is empty", "for a user with a certificate send null");
+    throw invalidRequest("set the password", "it is empty", "for a user with a certificate send null");
   if (password.length > passwordLengthMax)
-    throw invalidRequest("take the password", `it has more than ${passwordLengthMax} characters`);
+    throw invalidRequest("set the password", `it has more than ${passwordLengthMax} characters`);
   return digestOf(password);
 }
 
@@ -129,13 +128,14 @@ async function refuseStrangers(call: Call): Promise<void> {
   const nodes = `node${open.length === 1 ? "" : "s"} ${open.map(({ id }) => id).join(", ")}`;
   throw new ProaError(
     "INVALID_REQUEST",
-    `Cannot enable users: the replicate port of ${nodes} believes everybody who reaches it, who could read and change all data`,
+    `Cannot enable authentication: the replicate port of ${nodes} accepts unauthenticated peers, which could read ` +
+      "and change all data",
     { hint: "start all nodes with --cluster-key-file first: see docs/operating/transports.md" },
   );
 }
 
 function noRootError(): ProaError {
-  return new ProaError("INVALID_REQUEST", "Cannot enable users: there is none with the role root", {
+  return new ProaError("INVALID_REQUEST", "Cannot enable authentication: no user has the role root", {
     hint: "proa user add root",
   });
 }
@@ -143,20 +143,20 @@ function noRootError(): ProaError {
 function problemError({ reason, name }: RulesProblem): ProaError {
   const shown = JSON.stringify(name);
   const refuse = (why: string, hint?: string, code: ProaError["code"] = "INVALID_REQUEST"): ProaError =>
-    new ProaError(code, `Cannot change the rules: ${why}`, hint === undefined ? {} : { hint });
+    new ProaError(code, `Cannot change users and roles: ${why}`, hint === undefined ? {} : { hint });
   switch (reason) {
     case "noUser":
       return refuse(`there is no user ${shown}`, "proa user ls", "NOT_FOUND");
     case "noRole":
       return refuse(`there is no role ${shown}`, "proa role ls", "NOT_FOUND");
     case "noRight":
-      return refuse(`role ${shown} has no right on exactly these keys`, `proa role show ${name}`, "NOT_FOUND");
+      return refuse(`role ${shown} has no permission on exactly these keys`, `proa role show ${name}`, "NOT_FOUND");
     case "lacksRole":
       return refuse(`the user does not have the role ${shown}`, "proa user ls", "NOT_FOUND");
     case "userExists":
-      return refuse(`there is a user ${shown}`, `proa user passwd ${name}`, "ALREADY_EXISTS");
+      return refuse(`user ${shown} already exists`, `proa user passwd ${name}`, "ALREADY_EXISTS");
     case "roleExists":
-      return refuse(`there is a role ${shown}`, `proa role show ${name}`, "ALREADY_EXISTS");
+      return refuse(`role ${shown} already exists`, `proa role show ${name}`, "ALREADY_EXISTS");
     case "hasRole":
       return refuse(`the user has the role ${shown} already`, "proa user ls", "ALREADY_EXISTS");
     case "lastRoot":
@@ -165,12 +165,12 @@ function problemError({ reason, name }: RulesProblem): ProaError {
         "give the role to another user first, or: proa auth disable",
       );
     case "rootRole":
-      return refuse("the role root may do everything, and cannot be changed", "make another role: proa role add NAME");
+      return refuse("the role root has all permissions and cannot be changed", "make another role: proa role add NAME");
     case "tooMany":
-      return refuse(`there are ${name}, the limit`);
+      return refuse(`the limit of ${name} is reached`);
     case "enabled":
-      return refuse("users are enabled already", undefined, "ALREADY_EXISTS");
+      return refuse("authentication is already enabled", undefined, "ALREADY_EXISTS");
     case "disabled":
-      return refuse("users are not enabled", "proa auth enable", "ALREADY_EXISTS");
+      return refuse("authentication is not enabled", "proa auth enable", "ALREADY_EXISTS");
   }
 }

@@ -53,9 +53,13 @@ export class EventStreams {
     const { node, group = groupZero, clock, limits } = this.options;
     if (this.ending !== null) throw this.ending;
     if (this.streams.size >= limits.eventStreamsMax) {
-      throw new ProaError("OVERLOADED", `Cannot follow events: ${limits.eventStreamsMax} clients do so here already`, {
-        hint: "ask another node",
-      });
+      throw new ProaError(
+        "OVERLOADED",
+        `Cannot follow events: this node already serves ${limits.eventStreamsMax} event streams`,
+        {
+          hint: "try another node",
+        },
+      );
     }
     const stream = new EventStream(node.eventsOf(group), wish, clock);
     this.streams.add(stream);

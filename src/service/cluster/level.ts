@@ -13,7 +13,7 @@ import { groupZero } from "../group.ts";
 import { operation, requireLeader } from "../operation.ts";
 import { type MemberStatus, statusOfMembers } from "./member_statuses.ts";
 
-const action = "agree on a level";
+const action = "set the feature level";
 
 /**
  * Resolves once the cluster has agreed on `level` and this node has applied that. Works on any node and in any space.
@@ -22,7 +22,7 @@ const action = "agree on a level";
 export async function agreeOnLevel(call: Call, level: number): Promise<void> {
   const { node, access } = call.context;
   if (node.view(groupZero).level >= level) return;
-  if (level > levelKnown) throw invalidRequest(action, `this build knows only level ${levelKnown}`);
+  if (level > levelKnown) throw invalidRequest(action, `this build supports only feature level ${levelKnown}`);
   const own = { ...inCluster(call), caller: ownCaller };
   if (node.view(groupZero).role !== "leader") await newestRevision(own); // waits for a leader
   if (node.view(groupZero).level >= level) return;
@@ -60,9 +60,9 @@ async function refuseOldMembers(call: Call, level: number): Promise<void> {
   const why =
     old.length > 0
       ? `${namesOf(old)} an older build, which could not read the log from then on`
-      : `node ${lacking.map(({ id }) => id).join(", ")} does not answer, and may run an older build`;
-  throw new ProaError("UPGRADE_NEEDED", `Cannot go on: ${why}`, {
-    hint: "start all members with this build first, or remove those that are gone: proa cluster status",
+      : `node ${lacking.map(({ id }) => id).join(", ")} does not respond, and may run an older build`;
+  throw new ProaError("UPGRADE_NEEDED", `Cannot continue: ${why}`, {
+    hint: "upgrade all members first, or remove those that are gone: proa cluster status",
     passing: old.length === 0,
   });
 }

@@ -93,7 +93,7 @@ function checkMajorityStays({ context: { node } }: Call, wanted: readonly NodeId
   const staying = voters.filter((id) => wanted.includes(id)).length;
   if (2 * staying > voters.length || voters.length - staying === 1) return;
   throw new ProaError("MEMBERSHIP_REFUSED", `Cannot ${action}: the space ${following.name} would lose its majority`, {
-    hint: "let fewer than half of the voters leave at a time, and add the new ones before",
+    hint: "remove fewer than half of the voters at a time, and add the new voters first",
     final: true,
   });
 }
@@ -146,7 +146,7 @@ function change(call: Call, wanted: MemberChange): Promise<GuardedOutcome> {
           "OUTCOME_UNKNOWN",
           `Cannot confirm the change of members: it was not done within ${timeoutMs} ms`,
           {
-            hint: "it goes on: see proa cluster members",
+            hint: "the change continues: see proa cluster members",
           },
         ),
       );

@@ -14,9 +14,9 @@ export function membershipError(
     case "unknown":
       return new ProaError(
         "OUTCOME_UNKNOWN",
-        "Cannot confirm the change of members: it was begun, and this node cannot see its end",
+        "Cannot confirm the change of members: it was started, but this node does not know the outcome",
         {
-          hint: "the present leader completes it or drops it: see proa cluster members",
+          hint: "the current leader will complete or discard it: see proa cluster members",
         },
       );
     case "refused":
@@ -42,7 +42,8 @@ export function blockedError(
   if (names("unconfirmed").length > 0) {
     return refuse(
       `no leader of ${spacesNamed(names("unconfirmed"))} has confirmed that node ${leaving.join(", ")} is not needed`,
-      "start the nodes that are down; if a space has lost its majority for good, save it with proa snapshot save --space NAME --consistency stale, then proa space rm NAME",
+      "start the nodes that are down; if a space has lost its majority permanently, save it with proa snapshot " +
+        "save --space NAME --consistency stale, then proa space rm NAME",
     );
   }
   return refuse(
@@ -75,9 +76,9 @@ function refusedError(
     case "notReady":
       return refuse("NO_LEADER", "the leader has only just been elected", "nothing was changed: try again");
     case "changing":
-      return refuse("MEMBERSHIP_BUSY", "another change is under way", "wait for its end: proa cluster members");
+      return refuse("MEMBERSHIP_BUSY", "another change is in progress", "wait for it to finish: proa cluster members");
     case "unchanged":
-      return refuse("MEMBERSHIP_REFUSED", "they are already as requested", "see proa cluster members");
+      return refuse("MEMBERSHIP_REFUSED", "the membership is already as requested", "see proa cluster members");
     case "noVoters":
       return refuse(
         "MEMBERSHIP_REFUSED",
@@ -87,11 +88,11 @@ function refusedError(
     case "retired":
       return refuse(
         "MEMBERSHIP_REFUSED",
-        `${named} ${isOne ? "has" : "have"} left for good`,
+        `${named} ${isOne ? "has" : "have"} left permanently`,
         "use an id that was never used, with an empty directory",
       );
     case "tooMany":
-      return refuse("MEMBERSHIP_REFUSED", "there would be too many of them", "a cluster has at most 64 members");
+      return refuse("MEMBERSHIP_REFUSED", "there would be too many members", "a cluster has at most 64 members");
     case "notCaughtUp":
       return refuse(
         "NOT_CAUGHT_UP",
@@ -104,8 +105,8 @@ function refusedError(
       return refuse(
         "MEMBERSHIP_REFUSED",
         isOne
-          ? `${named} does not answer, and without it there would be no majority`
-          : `${named} do not answer, and without them there would be no majority`,
+          ? `${named} does not respond, and without it there would be no majority`
+          : `${named} do not respond, and without them there would be no majority`,
         "bring the missing nodes back first, or remove them: proa cluster status",
         { passing: true }, // it may only be busy, or just about to start
       );
@@ -114,6 +115,6 @@ function refusedError(
     case "alreadyMember":
       return refuse("MEMBERSHIP_REFUSED", `${named} belongs to the cluster already`, "see proa cluster members");
     case "addressTaken":
-      return refuse("MEMBERSHIP_REFUSED", `${named} has that address already`, "every node has ports of its own");
+      return refuse("MEMBERSHIP_REFUSED", `${named} has that address already`, "each node needs its own ports");
   }
 }

@@ -139,5 +139,5 @@ class NodeSurvey {
 /** Why an answer is no status of the node that was meant. */
 function reasonIn({ status, body }: HttpAnswer): string {
   const refusal = status === 404 ? decodeError(body) : null;
-  return refusal?.code === "NO_SPACE" ? "it does not know the space yet" : "another program answers there";
+  return refusal?.code === "NO_SPACE" ? "it does not know the space yet" : "another program listens there";
 }

@@ -26,16 +26,16 @@ export class SnapshotStreams {
     if (this.stopped) throw refusalError("read", { reason: "stopping", leader: null }, node);
     if (this.streams.size >= limits.snapshotsMax) {
       throw new ProaError("OVERLOADED", `Cannot save a snapshot: this node is already sending ${limits.snapshotsMax}`, {
-        hint: "ask another node, or wait until they are done",
+        hint: "try another node, or wait until they are done",
       });
     }
     const image = node.openImage(group);
     if (image === null) {
       throw new ProaError(
         "NO_LEADER",
-        "Cannot save a snapshot: this node knows nothing of its cluster yet, or still reads its log",
+        "Cannot save a snapshot: this node has not joined its cluster yet, or is still replaying its log",
         {
-          hint: "ask another node, or wait: proa wait ready",
+          hint: "try another node, or wait: proa wait ready",
         },
       );
     }
@@ -95,7 +95,7 @@ export class SnapshotStream {
       {
         start: (controller) => {
           this.breakOff = () => {
-            controller.error(new ProaError("STOPPING", "Cannot go on with the snapshot: it was broken off"));
+            controller.error(new ProaError("STOPPING", "The snapshot transfer was interrupted"));
           };
           this.waitForReader();
         },

@@ -27,7 +27,7 @@ async function compact(call: Call, wanted: number): Promise<number> {
       `Cannot compact at revision ${wanted}: the store is at revision ${revision}`,
     );
   if (wanted <= compactedRevision)
-    throw new ProaError("COMPACTED", `Cannot compact at revision ${wanted}: that was done before`, {
+    throw new ProaError("COMPACTED", `Cannot compact at revision ${wanted}: it is already compacted`, {
       revision: compactedRevision,
     });
   const writer = new ByteWriter(16);

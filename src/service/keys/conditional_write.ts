@@ -110,7 +110,7 @@ function resultOf(result: CommandResult, writesIf: boolean): CommandResult {
 function tooMuch(action: string): ProaError {
   return invalidRequest(
     action,
-    `a time to live takes one revision as its condition, and no more than ${txnOperationsMax} can be named`,
+    `a put with a ttl accepts one revision as its condition, and other writes accept at most ${txnOperationsMax}`,
     "grant a lease with POST /v1/leases, and put with ?lease=",
   );
 }

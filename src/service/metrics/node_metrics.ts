@@ -118,14 +118,14 @@ const processes: readonly Metric[] = [
     name: "process_resident_memory_bytes",
     type: "gauge",
     unit: "bytes",
-    help: "Memory that the process has in RAM",
+    help: "Resident memory size",
     read: ofProcess(({ residentBytes }) => residentBytes),
   },
   {
     name: "process_virtual_memory_bytes",
     type: "gauge",
     unit: "bytes",
-    help: "Address space of the process, on Linux",
+    help: "Virtual memory size, on Linux",
     read: ofProcess(({ virtualBytes }) => virtualBytes),
   },
   {
@@ -137,7 +137,7 @@ const processes: readonly Metric[] = [
   {
     name: "process_max_fds",
     type: "gauge",
-    help: "How many file descriptors may be open",
+    help: "Maximum number of open file descriptors",
     read: ofProcess(({ descriptorsMax }) => descriptorsMax),
   },
   {
@@ -168,14 +168,14 @@ const build: readonly Metric[] = [
   {
     name: "proa_build_info",
     type: "gauge",
-    help: "Always 1: the version of proa, and the runtime under it",
+    help: "Always 1; the labels give the versions of proa and its runtime",
     labels: ["version", "runtime"],
     read: ({ status, process }) => [{ labels: { version: status.version, runtime: process?.runtime ?? "" }, value: 1 }],
   },
   {
     name: "proa_node_info",
     type: "gauge",
-    help: "Always 1: which node of which cluster this is",
+    help: "Always 1; the labels identify the node and the cluster",
     labels: ["cluster", "node"],
     read: ({ status }) => [{ labels: { cluster: status.cluster, node: status.node_id }, value: 1 }],
   },

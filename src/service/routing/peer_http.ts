@@ -86,7 +86,7 @@ export class PeerHttp {
     } catch (cause) {
       const { sent, reason } = classifyFetchFailure(cause);
       const code = sent === "no" || method === "GET" || method === "HEAD" ? "NO_LEADER" : "OUTCOME_UNKNOWN";
-      return new ProaError(code, `Cannot ${action}: the ${role}, node ${server.id}, did not answer (${reason})`, {
+      return new ProaError(code, `Cannot ${action}: the ${role}, node ${server.id}, did not respond (${reason})`, {
         hint: "proa cluster status",
         cause,
       });

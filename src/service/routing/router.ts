@@ -308,7 +308,7 @@ export class Router {
       case "done": {
         const { body, appliedIndex } = outcome.response;
         if (isWhole(pending.request, body)) this.end(pending, { kind: "done", body, appliedIndex });
-        else this.onLost(pending, leader, "its answer is damaged");
+        else this.onLost(pending, leader, "its response is corrupt");
         return;
       }
       case "lost":
@@ -321,7 +321,7 @@ export class Router {
       case "refused": {
         const { response, error } = outcome;
         if (response.status === "unknown" && error.applied === "no") {
-          return this.onLost(pending, leader, "its answer contradicts itself");
+          return this.onLost(pending, leader, "its response is inconsistent");
         }
 
         const reason = response.status === "notApplied" ? retryReason(error) : null;
@@ -454,7 +454,7 @@ function retryReason(error: ProaError): RefusalReason | null {
 function tooManyHops(hops: number): ProaError {
   return new ProaError(
     "TOO_MANY_HOPS",
-    `Cannot ask the leader: ${hops} nodes handed the request on and none of them leads`,
+    `Cannot reach the leader: the request was forwarded by ${hops} nodes, and none of them is the leader`,
     {
       hint: "a leader was just elected or lost: try again",
     },

@@ -74,7 +74,7 @@ async function newestSpace(call: Call, name: string, action: string): Promise<Sp
   if (name === defaultSpace) {
     throw invalidRequest(
       `${action} the space ${defaultSpace}`,
-      "it has the directory of the others, and the members of the cluster",
+      "it stores the list of spaces and the cluster's membership",
       "proa cluster members, proa cluster set",
     );
   }
@@ -85,9 +85,13 @@ async function newestSpace(call: Call, name: string, action: string): Promise<Sp
 }
 
 export function noSuchSpace(name: string, action: string): ProaError {
-  return new ProaError("NOT_FOUND", `Cannot ${action} the space ${JSON.stringify(name.slice(0, 64))}: there is none`, {
-    hint: "proa space ls",
-  });
+  return new ProaError(
+    "NOT_FOUND",
+    `Cannot ${action} the space ${JSON.stringify(name.slice(0, 64))}: it does not exist`,
+    {
+      hint: "proa space ls",
+    },
+  );
 }
 
 /** The voters of the cluster, as new as every change that was acknowledged before: they found a space that names none. */
@@ -106,9 +110,9 @@ function checkedVoters(
   const { members } = context.node.status(groupZero);
   const known = [...members.voters, ...members.learners];
   const strangers = voters.filter((id) => !known.includes(id));
-  if (voters.length === 0) throw refuse("no voter is named", "leave voters out for those of the cluster");
+  if (voters.length === 0) throw refuse("the list of voters is empty", "omit voters to follow the cluster's voters");
   if (strangers.length > 0)
-    throw refuse(`node ${strangers.join(", ")} is no member of the cluster`, "proa cluster members");
+    throw refuse(`node ${strangers.join(", ")} is not a member of the cluster`, "proa cluster members");
   return [...new Set(voters)].sort((a, b) => a - b);
 }
 
@@ -138,12 +142,16 @@ function problemError({ body }: CommandResult, name: string, action: SpaceChange
   const problem = readSpaceProblem(body ?? new Uint8Array(0));
   switch (problem.reason) {
     case "exists":
-      return new ProaError("ALREADY_EXISTS", `Cannot create the space ${name}: there is one`, {
+      return new ProaError("ALREADY_EXISTS", `Cannot create the space ${name}: it already exists`, {
         hint: `proa space show ${name}`,
       });
     case "noSpace":
       return noSuchSpace(name, action);
     case "tooMany":
-      return invalidRequest(`create the space ${name}`, `there are ${problem.name}, the limit`, "proa space rm NAME");
+      return invalidRequest(
+        `create the space ${name}`,
+        `the limit of ${problem.name} is reached`,
+        "proa space rm NAME",
+      );
   }
 }

@@ -232,7 +232,7 @@ function summaryOf(answer: Uint8Array): ChangesSummary | ProaError {
 }
 
 function tooMany(watchersMax: number): ProaError {
-  return new ProaError("OVERLOADED", `Cannot watch: ${watchersMax} watchers wait here already`, {
-    hint: "ask another node",
+  return new ProaError("OVERLOADED", `Cannot watch: this node already has ${watchersMax} watchers`, {
+    hint: "try another node",
   });
 }

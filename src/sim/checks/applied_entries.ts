@@ -45,7 +45,7 @@ export class AppliedEntries {
     check(
       known.stateHash === stateHash,
       "S7",
-      () => `the snapshot of ${index} is another state than its entries make (S7)`,
+      () => `the snapshot of ${index} differs from the state that its entries produce (S7)`,
     );
   }
 }

@@ -68,7 +68,7 @@ export class History {
     check(
       told.index > record.floor,
       "I9",
-      () => `a write got entry ${told.index}, and one before it rests on ${record.floor} (I9)`,
+      () => `a write got entry ${told.index}, and an earlier response reflected ${record.floor} (I9)`,
     );
     this.reference.checkWrite(record.commands, told);
     record.returned = ++this.moment;
@@ -101,7 +101,7 @@ export class History {
     check(
       index >= floor,
       "I9",
-      () => `a read was answered at ${index}, and an answer before it rests on ${floor} (I9)`,
+      () => `a read was answered at ${index}, and an earlier response reflected ${floor} (I9)`,
     );
     this.greatest = Math.max(this.greatest, index);
   }

@@ -143,7 +143,7 @@ function estrange({ cluster, core, membership, random }: Healed, leader: Host): 
   );
   if (dispensable.length === 0 || happens(random, 0.3)) return null;
   const victim = pick(random, dispensable);
-  trace.note(victim.id, () => `n${victim.id} hears n${leader.id} no more`);
+  trace.note(victim.id, () => `n${victim.id} no longer hears from n${leader.id}`);
   const bothWays = happens(random, 0.5);
   const isCut = ({ from, to }: Link): boolean =>
     (from === leader.id && to === victim.id) || (bothWays && from === victim.id && to === leader.id);
@@ -164,7 +164,7 @@ function heal(cluster: Cluster, core: readonly Host[], random: Random): () => re
     // A node that has lost its directory may come back at any time.
     if (core.includes(host) || (host.isWiped && happens(random, 0.5))) continue;
     const defect = pick(random, ["down", "cut off", "cut off", "deaf", "mute", "asleep"] as const);
-    trace.note(host.id, () => `n${host.id} is ${defect} for good`);
+    trace.note(host.id, () => `n${host.id} is ${defect} permanently`);
     if (defect === "asleep") {
       cluster.abandon(host); // a power cut would wake it up
       host.sleep();
@@ -198,7 +198,7 @@ function writeOnce({ cluster, core, writer }: Healed, must: (condition: () => bo
     });
     if (!wasSent) waits = false;
     return false;
-  }, "no write was taken");
+  }, "no write was accepted");
 }
 
 /** Whether all of `core` have applied the same, and nothing is left to apply. */

@@ -225,7 +225,7 @@ export class Safety {
   /** Rule M11: a node that knows it was removed requests no votes. `commitIndex` is how far it knows. */
   private checkCandidate(id: NodeId, commitIndex: Index): void {
     const hasLeft = this.configurations.at(commitIndex).retired.includes(id);
-    check(!hasLeft, "M11", () => `n${id} wants to lead and knows that it has left (M11)`);
+    check(!hasLeft, "M11", () => `n${id} campaigns although it knows that it was removed (M11)`);
   }
 
   /** I8: what a message promises is on disk when it leaves. `commitIndex` is that of the sender. */

@@ -56,7 +56,7 @@ function proveSpace(
     const leader = leaderNow();
     if (leader !== null) writer.put(leader, (wasApplied) => (applied ||= wasApplied));
     return false;
-  }, `no write was taken in group ${group}`);
+  }, `no write was accepted in group ${group}`);
   must(() => {
     const statuses = core.flatMap(({ node }) => (node?.hosts(group) === true ? [node.status(group)] : []));
     const states = new Set(statuses.map(({ applied_index, state_hash }) => `${applied_index} ${state_hash}`));

@@ -139,7 +139,7 @@ function checkOutcome(cluster: Cluster, request: MembershipRequest, outcome: Gua
   if (outcome.kind !== "changed") return;
   checkNoSpaceStranded(cluster);
   check(cluster.safety.configurations.wasCommitted(outcome.after), "M1", () => {
-    return `${describeRequest(request)} is said to be done, and what it led to is not committed (M1)`;
+    return `${describeRequest(request)} was reported as done, but its configuration is not committed (M1)`;
   });
 }
 

@@ -217,7 +217,7 @@ export class Reference {
       check(
         before === undefined,
         "C3",
-        () => `${describeCommand(command)} stands in entries ${before} and ${index} (C3)`,
+        () => `${describeCommand(command)} appears in entries ${before} and ${index} (C3)`,
       );
       check(
         !this.refused.has(value),

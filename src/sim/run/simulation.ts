@@ -101,7 +101,8 @@ function runUntil(cluster: Cluster, condition: () => boolean, deadline: Millis):
   while (!condition()) {
     if (timeline.now >= deadline) return false;
     const until = Math.min(deadline, timeline.now + lookMs);
-    while (timeline.step(until)) check(timeline.count < eventsMax, "storm", () => `${eventsMax} events, and no end`);
+    while (timeline.step(until))
+      check(timeline.count < eventsMax, "storm", () => `the run did not end after ${eventsMax} events`);
   }
   return true;
 }

@@ -54,9 +54,9 @@ export class SimFrames implements SimTransport {
   /** A frame arrived. One that was damaged is dropped, or the run fails. */
   receive(packet: Packet): void {
     const message = this.decode(packet);
-    check(message === null || !packet.damaged, "L14", () => "a damaged frame passed for a message (L14)");
+    check(message === null || !packet.damaged, "L14", () => "a corrupt frame was accepted (L14)");
     if (message === null) {
-      check(packet.damaged, "L14", () => "a whole frame was taken for a damaged one (L14)");
+      check(packet.damaged, "L14", () => "an intact frame was rejected as corrupt (L14)");
       this.counters.framesCorrupt++;
       return;
     }

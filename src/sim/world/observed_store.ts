@@ -33,7 +33,7 @@ export class ObservedStore extends Store {
     }
     const shown = this.shown();
     const isSame = shown === null || this.before === null || Buffer.compare(shown, this.before) === 0;
-    check(isSame, "P14", () => `a part of entry ${entry.index} shows before the rest is applied (P14)`);
+    check(isSame, "P14", () => `a part of entry ${entry.index} is visible before the rest is applied (P14)`);
     return false;
   }
 

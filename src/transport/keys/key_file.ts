@@ -21,14 +21,14 @@ export function readClusterKey(path: string): ClusterKey {
   const content = contentOf(path);
   if (content.length > fileBytesMax) {
     throw new ProaError("USAGE", `Cannot use the cluster key in ${path}: it has more than ${fileBytesMax} bytes`, {
-      hint: "name the file with the secret, one line such as openssl rand -hex 32 prints",
+      hint: "specify a file with a one-line secret, such as the output of openssl rand -hex 32",
     });
   }
   const bytes = typedIn(content) ?? withoutLineEnd(content);
   if (bytes.length >= secretBytesMin) return new ClusterKey(bytes);
   throw new ProaError(
     "USAGE",
-    `Cannot use the cluster key in ${path}: it has ${bytes.length} bytes, and fewer than ${secretBytesMin} can be guessed`,
+    `Cannot use the cluster key in ${path}: it has ${bytes.length} bytes, but at least ${secretBytesMin} are required`,
     { hint: `make one with: openssl rand -hex 32 > ${quoteWord(path)}` },
   );
 }

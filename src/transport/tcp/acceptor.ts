@@ -230,7 +230,7 @@ export class Acceptor {
       return decoded.message;
     counters.framesForeign++;
     if (decoded.kind === "foreign" && decoded.reason === "newer") {
-      this.warn(inbound, "foreign frame", "a newer proa has sent it");
+      this.warn(inbound, "foreign frame", "it was sent by a newer proa");
       return "newer";
     }
     const reason = decoded.kind === "foreign" ? decoded.reason : "sender";
@@ -254,7 +254,7 @@ export class Acceptor {
     const known = peers.get(sender);
     const problem =
       known !== undefined && tls?.names(inbound.socket, known.peer.host) === false
-        ? `it says that it is node ${sender}, and its certificate does not name ${known.peer.host}`
+        ? `it claims to be node ${sender}, but its certificate does not name ${known.peer.host}`
         : (tls?.memberProblem(inbound.socket, sender) ?? null);
     if (problem !== null) {
       this.options.counters.framesForeign++;

@@ -13,12 +13,13 @@ export function listenError(cause: Error, { host, port }: TcpAddress): ProaError
   const code = errorCode(cause);
   if (code === "EADDRINUSE") {
     return new ProaError("PORT_BUSY", `Cannot listen on ${host}:${port}: ${portInUse}`, {
-      hint: "stop what listens there (`ss -ltnp` lists it), or give this node another port in --servers",
+      hint:
+        "stop the process that listens there (`ss -ltnp` lists it), or give this node another port in " + "--servers",
       cause,
     });
   }
   return new ProaError("LOCAL_RESOURCE", `Cannot listen on ${host}:${port}: ${code}`, {
-    hint: "if others reach this node by an address that this machine does not have, say where to listen: --listen 0.0.0.0",
+    hint: "if the advertised address is not local to this machine, set the bind address: --listen 0.0.0.0",
     cause,
   });
 }

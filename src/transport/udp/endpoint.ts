@@ -135,7 +135,7 @@ export class DatagramEndpoint {
       }
       if (link?.expects(head, now) === true) {
         const body = seal.open(datagram, head);
-        if (body === null) throw new CorruptError("a datagram does not match its seal");
+        if (body === null) throw new CorruptError("a datagram failed authentication");
         link.receive(head, body, now);
       }
     } catch (error) {

@@ -188,7 +188,7 @@ describe("a restoration", () => {
   });
 
   test("refuses an image of another index", () => {
-    expect(() => restored(drain(smallStore().image()), 4)).toThrow("an image of index 3, not of 4");
+    expect(() => restored(drain(smallStore().image()), 4)).toThrow("the snapshot has index 3, expected 4");
   });
 
   test("refuses every truncation and every flipped bit, and leaves the store as it was", () => {
@@ -239,23 +239,25 @@ describe("a restoration", () => {
       return image;
     };
     expect(refusal(forged((image) => image))).toBe("accepted");
-    expect(refusal(forged((image) => setByte(image, 0, 0)))).toContain("not an image");
+    expect(refusal(forged((image) => setByte(image, 0, 0)))).toContain("not a key-value snapshot");
     expect(refusal(forged((image) => setByte(image, 7, 3)))).toContain("format 3");
     expect(refusal(forged((image) => setByte(image, sectionAt, 2)))).toContain("section 2");
     expect(refusal(forged((image) => setByte(image, sectionAt, 255)))).toContain("section 255");
     expect(refusal(forged((image) => setByte(image, sectionAt + 8, 1)))).toContain("1 settings, not 4");
     expect(refusal(forged((image) => setByte(image, keysAt + 8, 2)))).toContain("section 0"); // one key fewer than there are
     expect(refusal(forged((image) => setByte(image, firstRecord.start + 1, 0)))).toContain("a key of 0 bytes");
-    expect(refusal(forged((image) => setByte(image, firstRecord.start + 6 + 8 + 7, 99)))).toContain("younger");
+    expect(refusal(forged((image) => setByte(image, firstRecord.start + 6 + 8 + 7, 99)))).toContain(
+      "newer than the snapshot",
+    );
     expect(refusal(forged((image) => setByte(image, firstRecord.start + 6 + 16 + 7, 0)))).toContain("does not exist");
     expect(refusal(forged((image) => setByte(image, firstRecord.end - 1, 0x33)))).toContain("state hash");
     expect(refusal(forged((image) => setByte(image, image.length - 13, 4)))).toContain("13 of 4 items");
     const changesAt = keysAt + 9 + 3 * 38 + 1 + 2 + 1 + 40 + 4;
     const firstChange = changesAt + 9; // the tombstone of "gone"
     expect(refusal(forged((image) => setByte(image, 31, 7)))).toContain("compacted");
-    expect(refusal(forged((image) => setByte(image, firstChange, 0)))).toContain("made nothing that is there");
+    expect(refusal(forged((image) => setByte(image, firstChange, 0)))).toContain("refers to a missing version");
     expect(refusal(forged((image) => setByte(image, firstChange, 7)))).toContain("flags 7");
-    expect(refusal(forged((image) => setByte(image, firstChange + 8, 6)))).toContain("replaced what came later");
+    expect(refusal(forged((image) => setByte(image, firstChange + 8, 6)))).toContain("replaces a later version");
     expect(refusal(forged((image) => setByte(image, firstChange + 8, 8)))).toContain("not in order");
     // Two records exchanged: the state hash does not care for order.
     const second = { start: firstRecord.end, end: firstRecord.end + 38 + 1 + 40 };

@@ -24,16 +24,16 @@ export function certificateFindings({ machines, ownCertificate, reports }: Exami
       const isNode = kind === "node";
       const what = isNode
         ? `the certificate ${name} of ${nodesText(nodes)}`
-        : `the authority ${name}, which ${nodesText(nodes)} trust${nodes.length === 1 ? "s" : ""},`;
+        : `the CA ${name}, which ${nodesText(nodes)} trust${nodes.length === 1 ? "s" : ""},`;
       const command = isNode
-        ? `proa cert node --servers '${servers?.join(";") ?? "LIST"}', and copy the files to their places`
+        ? `proa cert node --servers '${servers?.join(";") ?? "LIST"}', and copy the files to their nodes`
         : "proa cert ca --renew, and give ca.crt to all nodes and clients";
       return [finding(what, { until, nodes, here: false, command })];
     },
   );
   if (ownCertificate === null || ownCertificate.until - Date.now() >= soonMs) return findings;
   const { name, until } = ownCertificate;
-  const what = `the certificate ${name}, which this command shows,`;
+  const what = `the client certificate ${name}`;
   return [...findings, finding(what, { until, nodes: [], here: true, command: `proa cert client ${name}` })];
 }
 

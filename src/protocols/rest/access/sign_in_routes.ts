@@ -27,7 +27,7 @@ export const getAuth: Handler = ({ context, target, caller }) => {
 
 /** `POST /v1/auth`. */
 export const postAuth: Handler = async (exchange) => {
-  const action = "enable or disable users";
+  const action = "enable or disable authentication";
   const { enabled } = await bodyOf(exchange, enforcementBody, { action, example: '{"enabled":true}' });
   if (enabled) await enableUsers(exchange);
   else await disableUsers(exchange);

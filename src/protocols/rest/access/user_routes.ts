@@ -165,7 +165,7 @@ async function answerRole(exchange: Exchange, name: string): Promise<ServerRespo
 }
 
 function notFound(what: "user" | "role", name: string): ProaError {
-  return new ProaError("NOT_FOUND", `Cannot show ${what} ${JSON.stringify(name)}: there is none`, {
+  return new ProaError("NOT_FOUND", `Cannot show ${what} ${JSON.stringify(name)}: it does not exist`, {
     hint: `proa ${what} ls`,
   });
 }
@@ -173,5 +173,5 @@ function notFound(what: "user" | "role", name: string): ProaError {
 function nameIn({ target }: Exchange, prefix: string): string {
   const name = utf8Text(decodedBytes(target.path.slice(prefix.length), "the name"));
   if (name !== null && name !== "") return name;
-  throw new ProaError("INVALID_REQUEST", "Cannot read the request: the path names nobody");
+  throw new ProaError("INVALID_REQUEST", "Cannot read the request: the path has no user or role name");
 }

@@ -40,13 +40,17 @@ export function demoRoute(orders: DemoOrders): Route {
   const postDemo: Handler = async (exchange) => {
     check(exchange, orders);
     const { context, request, deadline } = exchange;
-    const action = "give the demo an order";
+    const action = "run the demo command";
     const receiving = { action, what: "the body", bytesMax: context.limits.jsonBytesMax, deadline };
     const bytes = await context.bodies.receive(request, receiving);
     const parsed = demoBody.safeParse(jsonOfBody(bytes, { action, what: "the body" }));
     const words = parsed.success ? parsed.data.command.split(" ") : [];
     if (!verbs.includes(words[0] ?? "") || !words.every((text) => word.test(text))) {
-      throw invalidRequest(action, "it is none", `send {"command":"kill 1"}; it begins with ${verbs.join(", ")}`);
+      throw invalidRequest(
+        action,
+        "the body is not a valid command",
+        `send {"command":"kill 1"}; it begins with ${verbs.join(", ")}`,
+      );
     }
     const { exit, output } = await orders.run(words);
     return jsonResponse(context, { status: exit === 0 ? 200 : 409 }, output);
@@ -64,7 +68,7 @@ function check(exchange: Exchange, orders: DemoOrders): void {
   if (orders.isSecret(request.headers.get("x-proa-secret") ?? "")) return;
   throw deny(
     exchange,
-    new ProaError("FORBIDDEN", "Cannot take orders for the demo: X-Proa-Secret is missing or wrong", {
+    new ProaError("FORBIDDEN", "Cannot control the demo: X-Proa-Secret is missing or wrong", {
       hint: "proa ui opens the dashboard with it",
     }),
   );

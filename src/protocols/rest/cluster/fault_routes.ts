@@ -44,8 +44,8 @@ function check(exchange: Exchange, orders: FaultOrders): void {
   if (orders.isSecret(request.headers.get("x-proa-secret") ?? "")) return;
   throw deny(
     exchange,
-    new ProaError("FORBIDDEN", "Cannot break links: X-Proa-Secret is missing or wrong", {
-      hint: "it is in the file secret of the directory that --allow-faults names",
+    new ProaError("FORBIDDEN", "Cannot inject faults: X-Proa-Secret is missing or wrong", {
+      hint: "send the contents of the file named secret in the --allow-faults directory",
     }),
   );
 }

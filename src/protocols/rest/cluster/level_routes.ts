@@ -8,7 +8,7 @@ import type { Handler } from "../request/exchange.ts";
 import { jsonResponse } from "../request/responses.ts";
 import { parseQuery } from "../request/target.ts";
 
-const action = "agree on a level";
+const action = "set the feature level";
 
 /** The body of `POST /v1/level`. */
 export const levelBody = z.strictObject({ level: z.int().positive() });
@@ -20,7 +20,7 @@ export const postLevel: Handler = async (exchange) => {
   const bytesMax = context.limits.jsonBytesMax;
   const body = await context.bodies.receive(request, { action, what: "the body", bytesMax, deadline });
   const parsed = levelBody.safeParse(jsonOfBody(body, { action, what: "the body" }));
-  if (!parsed.success) throw invalidRequest(action, "the body does not name one", 'send {"level":1}');
+  if (!parsed.success) throw invalidRequest(action, "the body has no level", 'send {"level":1}');
   const { level } = parsed.data;
   await agreeOnLevel(exchange, level);
   return jsonResponse(context, { status: 200 }, { agreed: Math.max(level, context.node.view(groupZero).level) });

@@ -62,7 +62,8 @@ export function parseChange(bytes: Uint8Array): MemberChange {
 function badBody(): ProaError {
   return invalidRequest(
     action,
-    "the body is none of the changes that there are",
-    'send one of {"add":{"id":4,"replicate":"host:4004","service":"host:5004"}}, {"promote":4}, {"remove":3}, {"set":[1,2,4]}, each with "plan":true to only see what it would do',
+    "the body is not a valid membership change",
+    'send one of {"add":{"id":4,"replicate":"host:4004","service":"host:5004"}}, {"promote":4}, ' +
+      '{"remove":3}, {"set":[1,2,4]}, and add "plan":true for a dry run',
   );
 }

@@ -73,7 +73,7 @@ function invalid(action: string, name: string, text: string): ProaError {
   return invalidRequest(
     action,
     `${name} is ${shown}, not a mod revision in double quotes`,
-    `for example ${name}: "42"; several with commas between them, or * for whichever the key has`,
+    `for example ${name}: "42"; a comma-separated list, or * for any revision`,
   );
 }
 

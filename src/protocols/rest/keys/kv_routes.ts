@@ -113,7 +113,8 @@ function hangingOf(query: Query): { readonly lease?: number } | { readonly ttlMs
   const lease = integerParameter(query, "lease", Number.MAX_SAFE_INTEGER);
   const ttl = query.get("ttl");
   if (ttl === undefined) return lease === null ? {} : { lease };
-  if (lease !== null) throw invalidRequest("put", "lease and ttl exclude each other", "ttl grants a lease of its own");
+  if (lease !== null)
+    throw invalidRequest("put", "lease and ttl are mutually exclusive", "ttl grants a lease of its own");
   const ttlMs = ttlOfText("put", ttl);
   const problem = ttlProblem("put", ttlMs);
   if (problem !== null) throw new ProaError(problem.code, problem.message);
@@ -150,7 +151,7 @@ async function deleteRange(exchange: Exchange, query: Query): Promise<ServerResp
     throw invalidRequest("delete", "neither a key nor a range is given", "?key=K, ?prefix=P, or ?start=A&end=B");
   if (query.get("prefix") === "") throw invalidRequest("delete", "the prefix is empty", "to delete every key: ?start=");
   if (exchange.request.headers.has("if-match") || exchange.request.headers.has("if-none-match")) {
-    throw invalidRequest("delete", "a range has no revision to match", "leave out If-Match and If-None-Match");
+    throw invalidRequest("delete", "a range has no revision to match", "omit If-Match and If-None-Match");
   }
 
   const { revision, changed } = written("delete", await deleteKeys(idempotent(exchange), range));
@@ -174,14 +175,14 @@ function written(action: "put" | "delete", result: CommandResult): CommandResult
 function preconditionFailed(action: string, why: string, revision: number): ProaError {
   return new ProaError("PRECONDITION_FAILED", `Cannot ${action}: ${why}`, {
     revision,
-    hint: "proa kv get --json shows the key as it is now: decide again by that",
+    hint: "proa kv get --json shows the key's current value and revision",
   });
 }
 
 function keyInPath({ target }: Exchange, known?: readonly string[]): Uint8Array {
   if (known !== undefined) parseQuery(target.query, known);
   const text = target.path.slice(keyPathPrefix.length);
-  const inQuery = "the segments . and .. do not survive in a path: use /v1/kv?key=";
+  const inQuery = "the segments . and .. are removed by URL normalization: use /v1/kv?key=";
   if (text === "") throw invalidRequest("read the request", "the path names no key", inQuery);
   if (isFoldable(text))
     throw invalidRequest("read the request", "the path has a segment . or .., or a backslash", inQuery);
@@ -193,7 +194,7 @@ function keyInQuery(query: Query): Uint8Array | null {
   const key = bytesParameter(query, "key");
   if (key === null) return null;
   const other = [...rangeParameters, "limit", "keys_only"].find((name) => query.has(name));
-  if (other !== undefined) throw invalidRequest("read the request", `key and ${other} exclude each other`);
+  if (other !== undefined) throw invalidRequest("read the request", `key and ${other} are mutually exclusive`);
   return key;
 }
 
@@ -202,10 +203,9 @@ function rangeOf(query: Query, action: string): KeyRange | null {
   const start = bytesParameter(query, "start");
   const end = bytesParameter(query, "end");
   if (prefix !== null) {
-    if (start !== null || end !== null) throw invalidRequest(action, "prefix excludes start and end");
+    if (start !== null || end !== null) throw invalidRequest(action, "prefix cannot be combined with start and end");
     return { start: prefix, end: prefixEnd(prefix) };
   }
-  if (end?.length === 0)
-    throw invalidRequest(action, "the end is empty", "leave it out for a range without an upper end");
+  if (end?.length === 0) throw invalidRequest(action, "the end is empty", "omit it for a range without an upper end");
   return start === null && end === null ? null : { start: start ?? new Uint8Array(0), end };
 }

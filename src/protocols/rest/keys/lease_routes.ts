@@ -97,9 +97,9 @@ function grantOf(body: unknown): LeaseCommand {
   const unknown = Object.keys(body).find((name) => name !== "ttl" && name !== "id");
   if (unknown !== undefined) throw invalid(`there is no field ${JSON.stringify(unknown)}`);
   const { ttl, id = 0 } = body;
-  if (typeof ttl !== "string") throw invalid("ttl is not a text such as 30s");
+  if (typeof ttl !== "string") throw invalid("ttl is not a string such as 30s");
   const isId = typeof id === "number" && Number.isSafeInteger(id) && (id > 0 || body["id"] === undefined);
-  if (!isId) throw invalid(`id is ${JSON.stringify(id)}, not a whole number from 1`);
+  if (!isId) throw invalid(`id is ${JSON.stringify(id)}, not a positive integer`);
   return { kind: "grant", id, ttlMs: ttlOfText("grant a lease", ttl) };
 }
 
@@ -115,7 +115,7 @@ function idInPath({ target }: Exchange): number {
   throw invalidRequest(
     "read the request",
     `${JSON.stringify(text)} is not the id of a lease`,
-    "ids are whole numbers from 1: GET /v1/leases lists them",
+    "ids are positive integers: GET /v1/leases lists them",
   );
 }
 

@@ -18,9 +18,9 @@ function requestIdOf(headers: RequestHeaders): RequestId | null {
   const id = parseRequestId(unquoted(text));
   if (id !== null) return id;
   throw invalidRequest(
-    `take the Idempotency-Key ${JSON.stringify(text.slice(0, 100))}`,
+    `use the Idempotency-Key ${JSON.stringify(text.slice(0, 100))}`,
     "it is not INDEX-NAME or INDEX-NAME.NUMBER",
-    "INDEX is the X-Proa-Applied of any answer, NAME is yours: 1 to 64 letters, digits or underscores",
+    "INDEX is the X-Proa-Applied of any response; choose a NAME of 1 to 64 letters, digits or underscores",
   );
 }
 

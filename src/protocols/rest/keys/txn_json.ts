@@ -73,13 +73,14 @@ function comparisonOf(fields: Fields): Comparison {
     return { ...about, target: "version", relation: exists ? ">" : "=", operand: 0 };
   }
   const relation = compareRelations.find((known) => known === is);
-  if (relation === undefined) throw invalid(`is is ${JSON.stringify(is)}, not ${compareRelations.join(" or ")}`);
+  if (relation === undefined)
+    throw invalid(`the field "is" is ${JSON.stringify(is)}, not ${compareRelations.join(" or ")}`);
   const known: CompareTarget | undefined = compareTargets.find((name) => name === target);
   if (known === undefined) throw invalid(`target is ${JSON.stringify(target)}, not ${compareTargets.join(", ")}`);
   if (known === "value") return { ...about, target: known, relation, operand: neededBytes(fields, "value") };
   if (typeof number === "number" && Number.isSafeInteger(number) && number >= 0)
     return { ...about, target: known, relation, operand: number };
-  throw invalid(`number is ${JSON.stringify(number)}, and ${known} is compared with a whole number`);
+  throw invalid(`number is ${JSON.stringify(number)}, but ${known} must be compared with an integer`);
 }
 
 /** One key, or each of a range. */
@@ -123,7 +124,7 @@ function rangeQueryOf(fields: Fields): Parameters<typeof writeRange>[1] {
   if (range === null) throw invalid("range needs a prefix or a start");
   if (typeof keysOnly !== "boolean") throw invalid("keys_only is neither true nor false");
   const isLimit = typeof limit === "number" && Number.isSafeInteger(limit) && limit > 0;
-  if (limit !== null && !isLimit) throw invalid("limit is not a whole number above 0");
+  if (limit !== null && !isLimit) throw invalid("limit is not a positive integer");
   return { ...range, limit: isLimit ? limit : null, keysOnly };
 }
 

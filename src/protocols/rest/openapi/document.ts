@@ -61,8 +61,10 @@ const securitySchemes = {
 };
 
 const description =
-  "The service port of a node. Any node takes any request. Every answer carries X-Proa-Node, X-Proa-Term, X-Proa-Leader, " +
-  "X-Proa-Revision and X-Proa-Applied, about the space that the path names, else about the space default; HEAD is answered wherever GET is. A path that does not exist is 404 and a method that it does not have 405, with an error.";
+  "The service port of a node. Any node accepts any request. Every response carries X-Proa-Node, X-Proa-Term, " +
+  "X-Proa-Leader, X-Proa-Revision and X-Proa-Applied for the space in the path, or else for the default space. " +
+  "Every GET route also supports HEAD. An unknown path returns 404 and an unsupported method 405, each with an " +
+  "error body.";
 
 const timeout: Parameter = {
   description: "how long the client waits, in milliseconds",
@@ -73,7 +75,7 @@ const idempotencyKey: Parameter = {
   schema: { type: "string", pattern: '^"?[0-9]+-[A-Za-z0-9_]{1,64}([.][1-9][0-9]*)?"?$' },
 };
 const fingerprint: Parameter = {
-  description: "what makes a request under the same Idempotency-Key the same one; without it, all of the request does",
+  description: "the fingerprint that identifies a retry under the same Idempotency-Key; defaults to the whole request",
   schema: { type: "string" },
 };
 

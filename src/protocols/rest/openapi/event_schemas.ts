@@ -25,7 +25,7 @@ export const nodeEvent = z.union(
         id: z.string().describe("<boot>-<number>"),
         time: z.iso.datetime().describe("by the clock of the node"),
         node: integer,
-        boot: integer.describe("how often the node had been started"),
+        boot: integer.describe("the number of times the node has started"),
         term: integer,
         space: z.string(),
         kind: z.literal(kind),

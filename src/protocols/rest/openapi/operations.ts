@@ -51,18 +51,18 @@ const flag: Schema = { type: "string", enum: ["true", "false"] };
 const positive: Schema = { type: "integer", minimum: 1 };
 
 const consistency = (...levels: readonly string[]): Parameter => ({
-  description: "how new the answer must be; linearizable unless given",
+  description: "the read consistency; default: linearizable",
   schema: { type: "string", enum: levels },
 });
 const levels = consistency("linearizable", "lease", "stale");
 const key: Parameter = { description: "the key, percent-encoded bytes", schema: text };
 const range = {
-  prefix: { description: "all keys that begin with this", schema: text },
-  start: { description: "all keys from this one on", schema: text },
-  end: { description: "with start: up to this key, without it", schema: text },
+  prefix: { description: "all keys with this prefix", schema: text },
+  start: { description: "the start of the range, inclusive", schema: text },
+  end: { description: "with start: the end of the range, exclusive", schema: text },
 };
-const limit: Parameter = { description: "at most so many", schema: positive };
-const revision: Parameter = { description: "as it was at this revision", schema: positive };
+const limit: Parameter = { description: "the maximum number of results", schema: positive };
+const revision: Parameter = { description: "read at this revision", schema: positive };
 const entityTags: Schema = { type: "string", examples: ['"42"', '"42", "43"', "*"] };
 const ifMatch: Parameter = {
   description: "only if the key has one of these mod revisions, each in double quotes; *: only if it exists",
@@ -74,7 +74,12 @@ const ifNoneMatch: Parameter = {
 };
 const conditions = { "If-Match": ifMatch, "If-None-Match": ifNoneMatch };
 
-const secret = { "X-Proa-Secret": { description: "the text of the file secret in that directory", schema: text } };
+const secret = {
+  "X-Proa-Secret": {
+    description: "the contents of the file named secret in the --allow-faults directory",
+    schema: text,
+  },
+};
 
 /** The lease that a put attaches its key to. */
 const hanging = {
@@ -144,7 +149,7 @@ export const operationDocs: Readonly<Record<string, OperationDoc>> = {
     errors: [400, 413],
   },
   "POST /v1/txn": {
-    summary: "Compare, then do one of two lists of operations in one revision",
+    summary: "Run an if/then/else transaction in one revision",
     body: json(shapes.txn),
     answers: { 200: [json(shapes.txnResult)] },
     errors: [400, 404, 409, 413, 422, 503, 504],
@@ -156,54 +161,54 @@ export const operationDocs: Readonly<Record<string, OperationDoc>> = {
     errors: [400, 409, 413, 422, 503, 504],
   },
   "GET /v1/leases": {
-    summary: "All leases, in the order of their grants",
-    query: { after: { description: "the next of the page before", schema: positive }, limit },
+    summary: "List leases, oldest first",
+    query: { after: { description: "the field next of the previous page", schema: positive }, limit },
     answers: { 200: [json(shapes.leasesPage)] },
     errors: [400, 503],
   },
   "GET /v1/leases/{id}": {
-    summary: "How much time is left to a lease, and its keys",
+    summary: "Get the remaining TTL and the keys of a lease",
     query: { start: { description: "only keys from this one on", schema: text }, limit },
     answers: { 200: [json(shapes.leasePage)] },
     errors: [400, 404, 503],
   },
   "DELETE /v1/leases/{id}": {
-    summary: "End a lease, and delete its keys in one revision",
+    summary: "Revoke a lease and delete its keys in one revision",
     answers: { 200: [json(shapes.deleted)] },
     errors: [400, 404, 409, 422, 503, 504],
   },
   "POST /v1/leases/{id}/keep-alive": {
-    summary: "Renew a lease: its time starts again",
+    summary: "Renew a lease, resetting its TTL",
     answers: { 200: [json(shapes.granted)] },
     errors: [400, 404, 409, 422, 503, 504],
   },
   "GET /v1/faults": {
-    summary: "What is broken between the nodes on purpose",
+    summary: "List the injected network faults",
     headers: secret,
     answers: { 200: [json(shapes.faults)] },
     errors: [400],
   },
   "POST /v1/faults": {
-    summary: "Break and heal links as the directory of --allow-faults says",
+    summary: "Reload the fault rules from the --allow-faults directory",
     headers: secret,
     answers: { 200: [json(shapes.faults)] },
     errors: [400],
   },
   "GET /v1/demo": {
-    summary: "What is broken in a demo on purpose, and which of its nodes run",
+    summary: "Get a demo's injected faults and running nodes",
     headers: secret,
     answers: { 200: [json(shapes.demo)] },
     errors: [400],
   },
   "POST /v1/demo": {
-    summary: "Run proa demo: kill, start, pause and cut off nodes; answers what it prints with --json",
+    summary: "Run a proa demo command to kill, start, pause or partition nodes; returns its --json output",
     headers: secret,
     body: json(demoBody),
     answers: { 200: [json(shapes.demoDone)] },
     errors: [400, 409, 413],
   },
   "GET /v1/history": {
-    summary: "The versions of a key that can be read, the newest first",
+    summary: "List the retained versions of a key, newest first",
     query: {
       key,
       below: { description: "only versions older than this revision", schema: positive },
@@ -218,27 +223,30 @@ export const operationDocs: Readonly<Record<string, OperationDoc>> = {
     query: {
       key,
       ...range,
-      from: { description: "the revision to begin with; what follows the request unless given", schema: positive },
-      initial: { description: "first what is there, as puts of one revision; excludes from", schema: flag },
-      previous: { description: "with the versions that were replaced", schema: flag },
+      from: { description: "the start revision; default: only new changes", schema: positive },
+      initial: {
+        description: "first send the existing keys as puts of one revision; cannot be combined with from",
+        schema: flag,
+      },
+      previous: { description: "include previous versions", schema: flag },
       only: { description: "only puts, or only deletes", schema: { type: "string", enum: ["put", "delete"] } },
-      progress: { description: "while nothing changes, tell up to which revision nothing is missing", schema: flag },
+      progress: { description: "send progress notifications with the current revision while idle", schema: flag },
     },
     headers: {
-      "Last-Event-ID": { description: "the id of the last event that was seen; wins over from", schema: text },
+      "Last-Event-ID": { description: "the id of the last event that was seen; overrides from", schema: text },
     },
     answers: { 200: [{ kind: "events", shape: shapes.watchedRevision }] },
     errors: [400, 404, 410, 503],
   },
   "GET /v1/events": {
-    summary: "What this node does, as server-sent events: elections, votes, entries on their way, and more",
+    summary: "Stream this node's events, such as elections, votes and replication, as server-sent events",
     query: {
-      kinds: { description: "only these kinds or topics, with commas between them", schema: text },
-      last: { description: "of what is kept, at most the newest so many", schema: positive },
-      follow: { description: "false: end after what is kept, instead of going on with what happens", schema: flag },
+      kinds: { description: "only these kinds or topics, comma-separated", schema: text },
+      last: { description: "at most this many past events", schema: positive },
+      follow: { description: "false: send only past events, then close the stream", schema: flag },
     },
     headers: {
-      "Last-Event-ID": { description: "the id of the last event that was seen: go on after it", schema: text },
+      "Last-Event-ID": { description: "resume after the event with this id", schema: text },
     },
     answers: { 200: [{ kind: "events", shape: nodeEvent }] },
     errors: [400, 503],
@@ -249,7 +257,7 @@ export const operationDocs: Readonly<Record<string, OperationDoc>> = {
     errors: [400, 503],
   },
   "PATCH /v1/settings": {
-    summary: "Change settings of the cluster; answers with all of them",
+    summary: "Change settings of the cluster; returns all of them",
     body: json(shapes.settingsChange),
     answers: { 200: [json(shapes.settings)] },
     errors: [400, 503, 504],
@@ -261,19 +269,19 @@ export const operationDocs: Readonly<Record<string, OperationDoc>> = {
     errors: [400, 503],
   },
   "POST /v1/leader/transfer": {
-    summary: "Hand leadership over, to the most caught-up node unless one is named",
+    summary: "Transfer leadership, by default to the most caught-up node",
     body: json(transferBody),
     answers: { 200: [json(shapes.transferred)] },
     errors: [400, 409, 413, 503, 504],
   },
   "GET /v1/spaces": {
-    summary: "All spaces, default first: who has them, and how full they are",
+    summary: "List spaces with their voters and sizes, starting with default",
     query: { consistency: consistency("linearizable", "stale") },
     answers: { 200: [json(shapes.spaces)] },
     errors: [400, 503],
   },
   "POST /v1/spaces": {
-    summary: "Create a space: a store of its own, with its own log, revisions, leases and leader",
+    summary: "Create a space: a namespace with its own log, revisions, leases and leader",
     body: json(newSpaceBody),
     answers: { 200: [json(shapes.space)] },
     errors: [400, 409, 413, 503],
@@ -284,13 +292,13 @@ export const operationDocs: Readonly<Record<string, OperationDoc>> = {
     errors: [400, 404, 503],
   },
   "PATCH /v1/spaces/{space}": {
-    summary: "Change the quota of a space, or who has it",
+    summary: "Change the quota or the voters of a space",
     body: json(spaceChangeBody),
     answers: { 200: [json(shapes.space)] },
     errors: [400, 404, 413, 503],
   },
   "DELETE /v1/spaces/{space}": {
-    summary: "Remove a space with all that is in it",
+    summary: "Remove a space and all of its data",
     answers: { 200: [json(shapes.spaceRemoved)] },
     errors: [400, 404, 503],
   },
@@ -311,37 +319,36 @@ export const operationDocs: Readonly<Record<string, OperationDoc>> = {
     errors: [400, 503],
   },
   "POST /v1/members": {
-    summary: "Add a learner, promote it, remove a node, or name the voters",
+    summary: "Add a learner, promote it, remove a node, or set the voters",
     body: json(changeBody),
     answers: { 200: [json(shapes.membersChanged)] },
     errors: [400, 404, 409, 413, 503, 504],
   },
   "POST /v1/compact": {
-    summary: "Forget what only revisions below this one show, before the settings of the history do",
+    summary: "Compact the history below a revision, ahead of automatic compaction",
     body: json(compactBody),
     answers: { 200: [json(shapes.compacted)] },
     errors: [400, 404, 410, 413, 503, 504],
   },
   ...joinOperationDocs,
   "POST /v1/level": {
-    summary:
-      "Let the log hold what needs this level, once every member has reached it: older builds cannot take part afterwards",
+    summary: "Raise the feature level if every member supports it; older versions cannot take part afterwards",
     body: json(levelBody),
     answers: { 200: [json(shapes.agreed)] },
     errors: [400, 409, 413, 503, 504],
   },
   "GET /v1/nodes": {
-    summary: "What each node of the cluster says about itself, asked through this one; needs no quorum",
+    summary: "Get the status of every node through this node; needs no quorum",
     answers: { 200: [json(shapes.nodes)] },
     errors: [400],
   },
   "GET /v1/auth": {
-    summary: "Whether requests need a user, and which one this has",
+    summary: "Get the authentication status and the current user",
     answers: { 200: [json(shapes.signedIn)] },
     errors: [400],
   },
   "POST /v1/auth": {
-    summary: "Let requests need a user from now on, or no longer",
+    summary: "Enable or disable authentication",
     body: json(enforcementBody),
     answers: { 200: [json(shapes.enforcement)] },
     errors: [400, 409],
@@ -354,24 +361,28 @@ export const operationDocs: Readonly<Record<string, OperationDoc>> = {
   },
   "GET /v1/users": { summary: "All users", answers: { 200: [json(shapes.users)] }, errors: [400] },
   "POST /v1/users": {
-    summary: "Add a user, with a password, or with null for one that comes with a certificate",
+    summary: "Add a user; the password is null for a user that authenticates with a certificate",
     body: json(newUserBody),
     answers: { 200: [json(shapes.user)] },
     errors: [400, 404, 409],
   },
   "GET /v1/users/{name}": { summary: "One user", answers: { 200: [json(shapes.user)] }, errors: [400, 404] },
   "PATCH /v1/users/{name}": {
-    summary: "Change a password, or give and take roles",
+    summary: "Change a password, or grant and revoke roles",
     body: json(userChangeBody),
     answers: { 200: [json(shapes.user)] },
     errors: [400, 404, 409],
   },
   "DELETE /v1/users/{name}": {
-    summary: "Delete a user: its tokens count no more",
+    summary: "Delete a user and invalidate the user's tokens",
     answers: { 200: [json(shapes.removed)] },
     errors: [400, 404],
   },
-  "GET /v1/roles": { summary: "All roles, and what they allow", answers: { 200: [json(shapes.roles)] }, errors: [400] },
+  "GET /v1/roles": {
+    summary: "List roles and their permissions",
+    answers: { 200: [json(shapes.roles)] },
+    errors: [400],
+  },
   "POST /v1/roles": {
     summary: "Add a role",
     body: json(newRoleBody),
@@ -380,13 +391,13 @@ export const operationDocs: Readonly<Record<string, OperationDoc>> = {
   },
   "GET /v1/roles/{name}": { summary: "One role", answers: { 200: [json(shapes.role)] }, errors: [400, 404] },
   "PATCH /v1/roles/{name}": {
-    summary: "Let a role do more, or less",
+    summary: "Grant or revoke permissions",
     body: json(roleChangeBody),
     answers: { 200: [json(shapes.role)] },
     errors: [400, 404],
   },
   "DELETE /v1/roles/{name}": {
-    summary: "Delete a role, and take it from all users",
+    summary: "Delete a role, and revoke it from all users",
     answers: { 200: [json(shapes.removed)] },
     errors: [400, 404],
   },
@@ -396,24 +407,28 @@ export const operationDocs: Readonly<Record<string, OperationDoc>> = {
     errors: [400],
   },
   "GET /api/status": {
-    summary: "What the node says about itself; never waits",
+    summary: "Get this node's status; never blocks",
     answers: { 200: [json(shapes.status)] },
     errors: [400],
   },
   "GET /v1/machine": {
-    summary: "What the node runs on and how it was started, for those who look for what is wrong",
+    summary: "Get diagnostics about the node's host and settings",
     query: { sync: { description: "measures the disk, which writes a small file beside the log", schema: flag } },
     answers: { 200: [json(shapes.machine)] },
     errors: [400],
   },
   "GET /metrics": {
-    summary: "What the node counts and measures, for Prometheus; as OpenMetrics where Accept names it",
+    summary: "Get Prometheus metrics, or OpenMetrics if Accept requests it",
     answers: { 200: Object.values(contentTypes).map((type) => ({ kind: "text", type })) },
     errors: [400],
   },
-  "GET /livez": { summary: "Is the process responsive", answers: { 200: [json(shapes.alive)] }, errors: [] },
+  "GET /livez": {
+    summary: "Liveness: whether the process responds",
+    answers: { 200: [json(shapes.alive)] },
+    errors: [],
+  },
   "GET /readyz": {
-    summary: "Can it serve a linearizable request now",
+    summary: "Readiness: whether the node can serve a linearizable request",
     answers: { 200: [json(shapes.alive)], 503: [json(shapes.unready)] },
     errors: [],
   },

@@ -60,7 +60,7 @@ export const demoDone = z.looseObject({});
 export const written = z.object({
   revision: number,
   mod_revision: number,
-  lease: number.optional().describe("the lease that was granted with it, where ttl asked for one"),
+  lease: number.optional().describe("the lease that was granted, if the request had a ttl"),
 });
 export const deleted = z.object({ revision: number, deleted: number });
 
@@ -81,7 +81,7 @@ export const history = z.object({
     z.union([z.object({ ...stamps, ...bytes("value") }), z.object({ mod_revision: number, deleted: z.literal(true) })]),
   ),
   more: z.boolean(),
-  below: number.optional().describe("ask for what is older than this, when there is more"),
+  below: number.optional().describe("the cursor for older versions, if there are more"),
 });
 
 /** The types of the fields that operations and comparisons may have; which have which, their own tables say. */
@@ -128,7 +128,7 @@ export const txn = z.strictObject({
 });
 
 export const txnResult = z.object({
-  succeeded: z.boolean().describe("whether all comparisons held, and so then was done"),
+  succeeded: z.boolean().describe("whether all comparisons held, so that the then branch ran"),
   revision: number,
   results: z.array(
     z.union([
@@ -167,7 +167,7 @@ export const leasesPage = z.object({
   count: number,
   leases: z.array(z.object(lease)),
   more: z.boolean(),
-  next: number.optional().describe("the after of the page that follows"),
+  next: number.optional().describe("the value of the parameter after for the next page"),
 });
 
 const version = z.object({ ...bytes("value"), ...stamps });
@@ -189,8 +189,8 @@ export const watchedRevision = z.object({
     )
     .optional()
     .describe("none in an event named progress"),
-  initial: z.literal(true).optional().describe("these keys were there before, as they are at this revision"),
-  more: z.literal(true).optional().describe("the revision goes on in the next event"),
+  initial: z.literal(true).optional().describe("these keys are the initial state at this revision"),
+  more: z.literal(true).optional().describe("the revision continues in the next event"),
 });
 
 export const settings = z
@@ -234,7 +234,7 @@ export const status = z.object({
   group: number,
   role: z
     .enum(["follower", "preCandidate", "candidate", "leader", "none"])
-    .describe("none: the node does not have the space that was asked for"),
+    .describe("none: the node does not host the space that was asked for"),
   term: number,
   vote: z.int().nullable(),
   leader: z.int().nullable(),
@@ -256,8 +256,10 @@ export const status = z.object({
   members: z.object(membership),
   removed: z.boolean(),
   unreadable: text.nullable(),
-  level: z.object({ known: number, agreed: number }).describe("what this build can read, and what may be written"),
-  accepts_strangers: z.boolean().describe("whether the replicate port believes everybody who reaches it"),
+  level: z
+    .object({ known: number, agreed: number })
+    .describe("the feature levels that this build supports and that the cluster has agreed on"),
+  accepts_strangers: z.boolean().describe("whether the replicate port accepts unauthenticated peers"),
   servers,
   etcd: text.nullable().describe("where this node serves the API of etcd, as host:port"),
   peers: z
@@ -278,9 +280,12 @@ export const status = z.object({
       reads: number.describe("keys, ranges and histories that were read from its store"),
       commits: z
         .array(number)
-        .describe("entries that it committed as the leader within 0.125 ms, 0.25 ms and so on to 8,192 ms, and all"),
+        .describe(
+          "cumulative commit latency histogram as leader: entries within 0.125 ms, 0.25 ms and so on to " +
+            "8,192 ms, then the total",
+        ),
     })
-    .describe("what the node has done since it started"),
+    .describe("counters since the node started"),
   transport: z.object({ kind: text, key: text.nullable() }).catchall(number),
 });
 
@@ -295,7 +300,7 @@ const right = z.object({
 export const user = z.object({
   name: text,
   roles: z.array(text),
-  password: z.boolean().describe("whether it has one; else it comes with a certificate"),
+  password: z.boolean().describe("whether the user has a password; if not, the user authenticates with a certificate"),
 });
 export const role = z.object({ name: text, rights: z.array(right) });
 export const users = z.object({ users: z.array(user) });
@@ -303,19 +308,21 @@ export const roles = z.object({ roles: z.array(role) });
 export const removed = z.object({ deleted: text });
 export const space = z.object({
   name: text,
-  id: z.int().describe("of its Raft group, as in the frames of /rpc; never used again"),
-  quota_bytes: number.nullable().describe("what its keys and values may take before it refuses puts; null: no limit"),
+  id: z.int().describe("the Raft group id, as in /rpc frames; never reused"),
+  quota_bytes: number
+    .nullable()
+    .describe("the size limit for keys and values, beyond which puts are rejected; null: no limit"),
   moving: z.literal(true).optional().describe("the space did not commit its new voters within the timeout of a PATCH"),
-  wanted_voters: ids.nullable().describe("null: the voters of the cluster, whichever they are"),
+  wanted_voters: ids.nullable().describe("null: the space follows the cluster's voters"),
   voters: ids,
   leader: z
     .int()
     .nullable()
-    .describe("null, as all that follows, also where the node that answers does not have the space"),
+    .describe("this and the following fields are also null if the responding node does not host the space"),
   term: number.nullable(),
   revision: number.nullable(),
   keys: number.nullable(),
-  bytes: number.nullable().describe("what its keys and values take"),
+  bytes: number.nullable().describe("the size of its keys and values"),
 });
 export const spaces = z.object({ spaces: z.array(space) });
 export const spaceRemoved = z.object({ removed: text });
@@ -325,7 +332,7 @@ export const token = z.object({ token: text, user: text, roles: z.array(text), e
 export const machine = z.object({
   node_id: z.int(),
   time: text.describe("the clock of the node, as ISO 8601"),
-  machine: text.nullable().describe("the same for all nodes on one machine, and for no others"),
+  machine: text.nullable().describe("identifies the machine that the node runs on"),
   host: text.nullable(),
   runtime: text.nullable(),
   start: z
@@ -351,25 +358,22 @@ export const machine = z.object({
     .nullable(),
   certificates: z
     .array(z.record(z.string(), text))
-    .describe("those that the node uses now: kind (node or authority), name, and until when they hold"),
-  sync_ms: z
-    .number()
-    .nullable()
-    .describe("with sync=true: how long the disk takes for a small write, 1500 where it takes longer"),
+    .describe("the certificates in use: kind (node or authority), name and expiry"),
+  sync_ms: z.number().nullable().describe("with sync=true: the latency of a small disk write, capped at 1500"),
 });
 
 export const compacted = z.object({ revision: number, compacted_revision: number });
 export const agreed = z.object({ agreed: number });
 
 export const nodes = z.object({
-  asked: z.int().describe("the node that answers"),
+  asked: z.int().describe("the responding node"),
   nodes: z.array(
     z.object({
       id: z.int(),
       service: text,
-      status: status.nullable().describe("what GET /api/status of that node says; null where it does not answer"),
+      status: status.nullable().describe("that node's response to GET /api/status; null if it is unreachable"),
       reason: text.nullable().describe("why there is no status"),
-      age_ms: number.describe("how long ago it was asked"),
+      age_ms: number.describe("the age of the status"),
     }),
   ),
 });

@@ -101,7 +101,7 @@ export function isFoldable(path: string): boolean {
 
 function unknownParameter(name: string, known: readonly string[]): ProaError {
   const suggestion = nearest(name, known);
-  const accepted = known.length === 0 ? "this request takes none" : `this request takes ${known.join(", ")}`;
+  const accepted = known.length === 0 ? "this request takes no parameters" : `this request takes ${known.join(", ")}`;
   const hint = suggestion === null ? accepted : `did you mean ${suggestion}?`;
   return invalidRequest("read the request", `unknown query parameter ${JSON.stringify(name)}`, hint);
 }

@@ -58,7 +58,7 @@ export const patchSpace: Handler = async (exchange) => {
   const example = '{"quota_bytes":2147483648} or {"voters":[1,2,3]}; {"voters":null} for those of the cluster';
   const body = await bodyOf(exchange, spaceChangeBody, { action: `change the space ${name}`, example });
   if (body.voters === undefined && body.quota_bytes === undefined)
-    throw invalidRequest(`change the space ${name}`, "the body names nothing to change", `send ${example}`);
+    throw invalidRequest(`change the space ${name}`, "the body has no field to change", `send ${example}`);
   const isDone = await changeSpace(exchange, name, { voters: body.voters, quotaBytes: body.quota_bytes });
   return answerSpace(exchange, name, isDone ? {} : { moving: true });
 };

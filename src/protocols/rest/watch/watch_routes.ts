@@ -60,7 +60,7 @@ export const getWatch: Handler = async (exchange) => {
 /** What precedes the changes; null: nothing, as for a client that has seen it and reconnects. */
 async function stateOf(exchange: Exchange, query: Query, wanted: KeyRange & Pick<ChangesQuery, "only">) {
   if (choiceParameter(query, "initial", booleans) !== "true") return null;
-  if (query.has("from")) throw invalid("from and initial exclude each other");
+  if (query.has("from")) throw invalid("from and initial are mutually exclusive");
   if (exchange.request.headers.has("last-event-id")) return null;
   const { start, end } = wanted.only === "delete" ? noKeys : wanted; // what is there was put
   return WatchState.begin(exchange, { start, end });
@@ -177,9 +177,9 @@ function rangeOf(query: Query): KeyRange {
   const start = bytesParameter(query, "start");
   const end = bytesParameter(query, "end");
   const ways = [key !== null, prefix !== null, start !== null || end !== null].filter(Boolean).length;
-  if (ways > 1) throw invalid("key, prefix, and start with end exclude each other");
+  if (ways > 1) throw invalid("key, prefix, and start with end are mutually exclusive");
   if (key?.length === 0) throw invalid("the key is empty");
-  if (end?.length === 0) throw invalid("the end is empty: leave it out for a range without an upper end");
+  if (end?.length === 0) throw invalid("the end is empty: omit it for a range without an upper end");
   if (key !== null) return { start: key, end: successor(key) };
   if (prefix !== null) return { start: prefix, end: prefixEnd(prefix) };
   return { start: start ?? new Uint8Array(0), end };
