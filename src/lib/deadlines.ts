@@ -69,8 +69,13 @@ export class Deadlines<T extends Waiter> {
       if (waiter.deadline <= now) expired.push(waiter);
       else if (waiter.deadline < next) next = waiter.deadline;
     }
-    for (const waiter of expired) {
-      if (this.waiting.delete(waiter)) this.onExpired(waiter); // the end of one may have ended another
+    try {
+      for (const waiter of expired) {
+        if (this.waiting.delete(waiter)) this.onExpired(waiter); // the end of one may have ended another
+      }
+    } catch (error) {
+      this.arm(now); // the process may survive the exception, and the other waiters must still expire
+      throw error;
     }
     if (next < this.timerDeadline) this.arm(next);
   }

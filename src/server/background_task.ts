@@ -1,4 +1,5 @@
 /** Runs periodic work that a node does on its own behalf. */
+import { reportInternalError } from "../net/http/failure_boundary.ts";
 import { ProaError } from "../lib/errors.ts";
 import type { Logger } from "../lib/logger.ts";
 import { ownCaller } from "../service/access/access.ts";
@@ -31,8 +32,8 @@ export function startTask(
       if (await run({ context, caller: ownCaller, deadline: context.clock.now() + callTimeoutMs })) return;
       [succeededAt, reported] = [context.clock.now(), ""];
     } catch (error) {
-      if (!(error instanceof ProaError)) throw error;
-      if (context.clock.now() - succeededAt > quietMs && reported !== error.code) {
+      if (!(error instanceof ProaError)) reportInternalError("request", error);
+      else if (context.clock.now() - succeededAt > quietMs && reported !== error.code) {
         logger.log("warn", failure, { reason: error.message });
         reported = error.code;
       }

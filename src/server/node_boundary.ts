@@ -1,6 +1,6 @@
 /** The failure boundary between request code and the node, which call each other on the same stack. */
-import { reportInternalError, throwUncaught } from "../net/http/failure_boundary.ts";
-import type { NodeService } from "../node/mod.ts";
+import { contained, throwUncaught } from "../net/http/failure_boundary.ts";
+import type { Clock, NodeService } from "../node/mod.ts";
 
 type Method = (...args: unknown[]) => unknown;
 
@@ -12,7 +12,14 @@ const mutators = new Set<PropertyKey>([
   "changeClusterMembers",
 ] satisfies (keyof NodeService)[]);
 /** The last argument of these and of the mutators is request code that the node's event loop calls. */
-const observers = new Set<PropertyKey>(["read", "onChange", "onRevision", "onPage"] satisfies (keyof NodeService)[]);
+const observers = new Set<PropertyKey>([
+  "read",
+  "onChange",
+  "onRevision",
+  "onPage",
+  "beforeCompaction",
+  "confirmSpaceVoters",
+] satisfies (keyof NodeService)[]);
 
 /**
  * The node as request code sees it. An exception in a mutator stops the process even though a request called it.
@@ -36,6 +43,15 @@ export function withFailureBoundary(node: NodeService): NodeService {
   });
 }
 
+/** The clock as request code sees it. An exception in a timer is an internal error. */
+export function containedClock(clock: Clock): Clock {
+  return {
+    now: () => clock.now(),
+    at: (deadline, callback) => clock.at(deadline, contained(callback)),
+    defer: (callback) => clock.defer(contained(callback)),
+  };
+}
+
 function fatal(method: Method): Method {
   return (...args) => {
     try {
@@ -50,12 +66,6 @@ function fatal(method: Method): Method {
 function containingCallback(method: Method): Method {
   return (...args) => {
     const callback = args.pop() as Method;
-    return method(...args, (...results: unknown[]) => {
-      try {
-        callback(...results);
-      } catch (error) {
-        reportInternalError("request", error);
-      }
-    });
+    return method(...args, contained(callback));
   };
 }

@@ -27,6 +27,7 @@ import { agreeOnLevel } from "../service/cluster/level.ts";
 import { BackupScheduler } from "../service/backup/scheduler.ts";
 import { NodeSurveys } from "../service/cluster/node_survey.ts";
 import { SnapshotStreams } from "../service/cluster/snapshot_streams.ts";
+import { containedClock } from "./node_boundary.ts";
 import { newConnectionLimit } from "./connection_limit.ts";
 import type { ServiceContext } from "../service/context.ts";
 import { groupZero } from "../service/group.ts";
@@ -88,7 +89,8 @@ export interface Service {
 
 /** Listens. Rejects with a {@link ProaError} with PORT_BUSY when the port is taken. */
 export async function createService(options: ServiceOptions): Promise<Service> {
-  const { node, clock, limits, logger, breakable = null, tls = null } = options;
+  const clock = containedClock(options.clock);
+  const { node, limits, logger, breakable = null, tls = null } = options;
   const links = breakable?.links ?? null;
   const security = tls?.security ?? plainHttp;
   const { audit = null } = options;
@@ -208,7 +210,7 @@ interface Door {
   readonly page: Page | null;
 }
 
-/** What is no {@link ProaError} is a bug, and left to the runtime, which stops the process. */
+/** Any exception other than a {@link ProaError} is a bug, which the HTTP server reports as an internal error. */
 async function serve(door: Door, request: ServerRequest, upgrade: Upgrade): Promise<ServerResponse> {
   const asked: Asked = { route: null };
   const { status, headers, body } = await answerOrError(door, asked, request, upgrade);

@@ -1,4 +1,5 @@
 /** Decides which connections get a file descriptor. All ports that have the same limit share one budget. */
+import { contained } from "./failure_boundary.ts";
 import type { HttpConnection } from "./connection.ts";
 import type { ServerResponse } from "./response.ts";
 import type { ConnectionLimit, ServerRequest } from "./types.ts";
@@ -33,7 +34,10 @@ export class ConnectionBudget {
     }
     this.excess.set(
       connection,
-      setTimeout(() => this.reject(connection), identifyMs),
+      setTimeout(
+        contained(() => this.reject(connection)),
+        identifyMs,
+      ),
     );
   }
 

@@ -39,6 +39,22 @@ export function reportInternalError(scope: FailureScope, error: unknown): void {
   logger.log("error", "internal error", { scope, error: String(error), stack });
 }
 
+/** Wraps a callback of request code that a timer or the node calls, so that an exception is an internal error. */
+export function contained<Args extends unknown[]>(callback: (...args: Args) => unknown): (...args: Args) => void {
+  return (...args) => {
+    try {
+      callback(...args);
+    } catch (error) {
+      reportInternalError("request", error);
+    }
+  };
+}
+
+/** Lets request code continue without a caller that awaits it. A rejection is an internal error. */
+export function detach(work: Promise<unknown>): void {
+  work.catch((error: unknown) => reportInternalError("request", error));
+}
+
 /** Throws outside every handler, before the event loop runs any further I/O or timer. */
 export function throwUncaught(error: unknown): void {
   queueMicrotask(() => {

@@ -21,6 +21,20 @@ export const defaultTimeouts: ConnectionTimeouts = {
   pingMs: 60_000,
 };
 
+/** Limits on the unsent output of all connections together. */
+export interface OutputLimits {
+  readonly totalBytesMax: number;
+  /** The limit for the clients that have read nothing for `stalledMs`. */
+  readonly stalledBytesMax: number;
+  readonly stalledMs: number;
+}
+
+export const defaultOutputLimits: OutputLimits = {
+  totalBytesMax: 1024 * 1024 * 1024,
+  stalledBytesMax: 128 * 1024 * 1024,
+  stalledMs: 2000,
+};
+
 /** The largest request head or trailer section. A key of 8 KiB takes three times as much in a path. */
 export const headBytesMax = 64 * 1024;
 

@@ -91,8 +91,11 @@ export class ResponseWriter {
       const isLast = at + slice.length === bytes.length;
       if (at === 0 || isLast) this.write(at === 0 ? start : "", slice, isLast ? end : "");
       else this.stream.write(slice);
-      if (this.isFull()) await this.room();
+      if (!this.isFull()) continue;
+      this.stream.setQueuedBytes?.(bytes.length); // the slices that were sent stay in memory too
+      await this.room();
     }
+    this.stream.setQueuedBytes?.(0);
   }
 
   private isFull(): boolean {

@@ -1,9 +1,11 @@
 /** HTTP and WebSocket on one port, on the TCP of either runtime. Knows no route and limits no body. */
+import { contained } from "./failure_boundary.ts";
 import { portError } from "../../lib/listen_errors.ts";
 import { sleep } from "../../lib/sleep.ts";
 import { type ConnectionEvents, HttpConnection } from "./connection.ts";
 import { ConnectionBudget } from "./connection_budget.ts";
 import { defaultTimeouts } from "./limits.ts";
+import { OutputBudget } from "./output_budget.ts";
 import type { Listen, StreamListener } from "./stream.ts";
 import { SupervisedStream } from "./supervised_stream.ts";
 import type { HttpServer, ServeOptions } from "./types.ts";
@@ -15,6 +17,7 @@ export function serveHttp(options: ServeOptions, listenPlain: Listen): HttpServe
   const { listen: listenTcp = listenPlain, connectionLimit, timeouts = defaultTimeouts } = options;
   const connections = new Set<HttpConnection>();
   const budget = connectionLimit === undefined ? null : ConnectionBudget.of(connectionLimit);
+  const output = connectionLimit?.output ?? new OutputBudget();
   const events: ConnectionEvents = {
     admit: (connection, request) => budget?.admit(connection, request) ?? null,
     idle: (connection) => budget?.touch(connection),
@@ -24,16 +27,17 @@ export function serveHttp(options: ServeOptions, listenPlain: Listen): HttpServe
     },
   };
   const listener = listen(options, listenTcp, (socket) => {
-    const stream = new SupervisedStream(socket);
+    const stream = new SupervisedStream(socket, output);
     const connection = new HttpConnection(stream, options, events);
     stream.receiver = connection;
     connections.add(connection);
     stream.guard(() => budget?.add(connection));
     return stream;
   });
+  const sweep = contained((connection: HttpConnection, now: number) => connection.sweep(now, timeouts));
   const sweeper = setInterval(() => {
     const now = performance.now();
-    for (const connection of connections) connection.sweep(now, timeouts);
+    for (const connection of connections) sweep(connection, now);
   }, timeouts.sweepMs);
   sweeper.unref();
   let stopped: Promise<void> | null = null;

@@ -8,6 +8,8 @@ export interface ByteStream {
   write(bytes: Uint8Array): void;
   /** What was written and has not left. */
   readonly bufferedBytes: number;
+  /** Declares how many bytes the protocol holds in its own queues, for the node's output budget. */
+  setQueuedBytes?(bytes: number): void;
   /** Stops and starts {@link StreamReceiver.data}. */
   pause(): void;
   resume(): void;

@@ -2,6 +2,7 @@
 import type { ClientConnection } from "./client_connection.ts";
 import { reportInternalError } from "./failure_boundary.ts";
 import type { ConnectionTimeouts } from "./limits.ts";
+import type { OutputBudget } from "./output_budget.ts";
 import type { ByteStream, StreamReceiver } from "./stream.ts";
 
 /** Sits between a socket and its protocol: a {@link ByteStream} for the protocol, and the receiver of the socket. */
@@ -11,11 +12,16 @@ export class SupervisedStream implements ByteStream, StreamReceiver {
   private hasPeerEnded = false;
   private isClosed = false;
   private writtenBytes = 0;
+  private queuedBytes = 0;
+  private chargedBytes = 0;
   /** How much had left at the last sweep, and when a sweep last saw progress. */
-  private sentBytes = 0;
+  private sweptBytes = 0;
   private progressAt = performance.now();
 
-  constructor(private readonly socket: ByteStream) {}
+  constructor(
+    private readonly socket: ByteStream,
+    private readonly budget: OutputBudget,
+  ) {}
 
   get client(): ClientConnection {
     return this.socket.client;
@@ -25,10 +31,21 @@ export class SupervisedStream implements ByteStream, StreamReceiver {
     return this.socket.bufferedBytes;
   }
 
+  get sentBytes(): number {
+    return this.writtenBytes - this.bufferedBytes;
+  }
+
+  setQueuedBytes(bytes: number): void {
+    if (bytes === this.queuedBytes) return;
+    this.queuedBytes = bytes;
+    this.charge();
+  }
+
   write(bytes: Uint8Array): void {
     if (this.isEnding || this.isClosed) return;
     this.writtenBytes += bytes.length;
     this.socket.write(bytes);
+    this.charge();
   }
 
   pause(): void {
@@ -57,10 +74,10 @@ export class SupervisedStream implements ByteStream, StreamReceiver {
 
   /** Closes the connection if the client has stopped reading, or has not closed its side in time. */
   sweep(now: number, { stallMs, lingerMs }: ConnectionTimeouts): void {
-    const { bufferedBytes } = this;
-    const sentBytes = this.writtenBytes - bufferedBytes;
-    if (sentBytes !== this.sentBytes || (bufferedBytes === 0 && !this.isEnding)) this.progressAt = now;
-    this.sentBytes = sentBytes;
+    const { bufferedBytes, sentBytes } = this;
+    this.charge();
+    if (sentBytes !== this.sweptBytes || (bufferedBytes === 0 && !this.isEnding)) this.progressAt = now;
+    this.sweptBytes = sentBytes;
     if (now - this.progressAt > (bufferedBytes > 0 ? stallMs : lingerMs)) this.destroy();
   }
 
@@ -69,6 +86,7 @@ export class SupervisedStream implements ByteStream, StreamReceiver {
   }
 
   drained(): void {
+    this.charge();
     if (!this.isClosed) this.guard(() => this.receiver?.drained());
     this.maybeClose();
   }
@@ -82,6 +100,7 @@ export class SupervisedStream implements ByteStream, StreamReceiver {
   closed(): void {
     if (this.isClosed) return;
     this.isClosed = true;
+    this.charge();
     this.guard(() => this.receiver?.closed());
   }
 
@@ -97,6 +116,13 @@ export class SupervisedStream implements ByteStream, StreamReceiver {
   fail(error: unknown): void {
     reportInternalError("connection", error);
     this.destroy();
+  }
+
+  private charge(): void {
+    const bytes = this.isClosed ? 0 : this.bufferedBytes + this.queuedBytes;
+    if (bytes === this.chargedBytes) return;
+    this.chargedBytes = bytes;
+    this.budget.update(this, bytes);
   }
 
   private maybeClose(): void {

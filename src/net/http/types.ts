@@ -3,6 +3,7 @@
 import type { ClientConnection } from "./client_connection.ts";
 import type { ServerResponse } from "./response.ts";
 import type { ConnectionTimeouts } from "./limits.ts";
+import type { OutputBudget } from "./output_budget.ts";
 import type { ByteStream, Listen, StreamReceiver } from "./stream.ts";
 
 export interface ServeOptions {
@@ -45,6 +46,8 @@ export interface ConnectionLimit {
   refuse(): ServerResponse;
   /** Called when an idle connection was closed to make room for another. */
   closedIdle(): void;
+  /** The budget for the unsent output of these connections. Default: each server has its own. */
+  readonly output?: OutputBudget;
   /** Connections beyond the limit that only other nodes may use. */
   readonly reserve?: { size(): number; isPeer(request: ServerRequest): boolean };
 }

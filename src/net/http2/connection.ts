@@ -1,4 +1,5 @@
 /** One server-side HTTP/2 connection (RFC 9113): stream states, settings and connection-level flow control. */
+import { reportInternalError } from "../http/failure_boundary.ts";
 import { ByteWriter } from "../../lib/byte_writer.ts";
 import type { ConnectionTimeouts } from "../http/limits.ts";
 import type { ByteStream } from "../http/stream.ts";
@@ -167,6 +168,7 @@ export class Http2Connection implements SwitchedProtocol, StreamPort {
   }
 
   written(): void {
+    this.socket.setQueuedBytes?.(this.heldBytes);
     if (this.output.length > gatheredBytesMax) return this.flush();
     if (this.flushes || this.output.length === 0) return;
     this.flushes = true;
@@ -174,6 +176,7 @@ export class Http2Connection implements SwitchedProtocol, StreamPort {
   }
 
   blocked(stream: Http2Stream): void {
+    this.socket.setQueuedBytes?.(this.heldBytes);
     if (stream.windowBytes > 0) this.waiting.add(stream);
   }
 
@@ -206,7 +209,12 @@ export class Http2Connection implements SwitchedProtocol, StreamPort {
   private readonly flush = (): void => {
     this.flushes = false;
     if (this.output.length === 0) return;
-    this.socket.write(this.output.peek());
+    try {
+      this.socket.write(this.output.peek());
+    } catch (error) {
+      reportInternalError("connection", error); // a microtask or a timer may be the caller
+      this.socket.destroy();
+    }
     this.output.reset();
   };
 

@@ -1,9 +1,10 @@
 /** The Election service of etcd, together with those of its clients that hold elections by keys themselves. */
+import { detach } from "../../net/http/failure_boundary.ts";
 import { successor } from "../../lib/key_order.ts";
 import { readTxnResult, writeDelete, writePut, writeTxn } from "../../wire/mod.ts";
 import { done, written } from "./commands.ts";
 import { type EtcdContext, headerOf } from "./context.ts";
-import { EtcdError, statusOfError } from "./errors.ts";
+import { EtcdError, statusOfFailure } from "./errors.ts";
 import { keyValueOf, leaseOf, noBytes } from "./key_values.ts";
 import { sessionExpired } from "./lock_service.ts";
 import {
@@ -79,7 +80,7 @@ export function electionService(): readonly Rpc[] {
       ({ context }, sink) => {
         const presence = new Presence();
         return {
-          message: ({ name }) => void observe(context, name, { sink, presence }),
+          message: ({ name }) => detach(observe(context, name, { sink, presence })),
           ended: () => undefined,
           cancelled: presence.leave,
         };
@@ -137,9 +138,7 @@ async function observe(
       await follow(context, leader.key, { from: revision, presence, send });
     }
   } catch (error) {
-    const status = statusOfError(passedOn(error, context));
-    if (status === null) throw error;
-    sink.end(status);
+    sink.end(statusOfFailure(passedOn(error, context), context.user));
   }
 }
 

@@ -2,6 +2,7 @@
  * One stream of lease renewals. Renewals that arrive while a batch is being committed form the next batch, so throughput
  * does not depend on commit latency. Responses are sent in the order of the requests.
  */
+import { detach } from "../../net/http/failure_boundary.ts";
 import { ProaError } from "../../lib/errors.ts";
 import { readGranted, writeLease, readResult } from "../../wire/mod.ts";
 import { type EtcdContext, headerOf } from "./context.ts";
@@ -37,7 +38,7 @@ export class KeepAlive implements StreamReceiver<{ readonly ID: Id }> {
     if (this.isRunning) return;
     this.isRunning = true;
     // The microtask runs after the other messages of the same packet were received.
-    queueMicrotask(() => void this.run().catch((error: unknown) => this.fail(error)));
+    queueMicrotask(() => detach(this.run().catch((error: unknown) => this.fail(error))));
   }
 
   ended(): void {

@@ -1,4 +1,5 @@
 /** Answers over HTTP/1.1 that may take as long as a lock is held: they notice when their client is gone, which only what is written shows. */
+import { detach } from "../../net/http/failure_boundary.ts";
 import { ServerResponse } from "../../net/http/response.ts";
 import type { Clock } from "../../node/mod.ts";
 
@@ -32,7 +33,7 @@ export async function lateAnswer(text: Promise<string>, clock: Clock, leave: () 
         cancelBeat = clock.at(clock.now() + beatMs, beat);
       };
       beat();
-      text.then(
+      const sent = text.then(
         (json) => {
           if (!end()) return;
           controller.enqueue(utf8.encode(json));
@@ -42,6 +43,7 @@ export async function lateAnswer(text: Promise<string>, clock: Clock, leave: () 
           if (end()) controller.error(error);
         },
       );
+      detach(sent);
     },
     cancel() {
       if (end()) leave();

@@ -1,4 +1,5 @@
 /** The Watch service of etcd: any number of watches on one stream, each with every change once and in order. */
+import { detach } from "../../net/http/failure_boundary.ts";
 import { grpcCodes, type GrpcStatus } from "../../net/http2/mod.ts";
 import { changesProblem } from "../../wire/mod.ts";
 import { newestRevision } from "./commands.ts";
@@ -171,7 +172,7 @@ class WatchStream implements StreamReceiver<Request>, WatchOwner {
   private scheduleCatchUp(): void {
     if (this.isCatchingUp || this.behind.size === 0) return;
     this.isCatchingUp = true;
-    this.context.service.clock.defer(() => void this.catchUp().catch((error: unknown) => this.fail(error)));
+    this.context.service.clock.defer(() => detach(this.catchUp().catch((error: unknown) => this.fail(error))));
   }
 
   private async catchUp(): Promise<void> {

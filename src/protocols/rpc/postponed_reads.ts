@@ -2,6 +2,7 @@
  * Backpressure for reads that are already in flight when their client falls behind. A read has no effect, so its large
  * response is discarded instead of buffered, and the read runs again when the client has caught up.
  */
+import { contained } from "../../net/http/failure_boundary.ts";
 import { RingQueue } from "../../lib/ring_queue.ts";
 import type { ServerWebSocket } from "../../net/http/types.ts";
 import { deliver } from "../../service/request.ts";
@@ -23,7 +24,7 @@ export class PostponedReads {
 
   /** Call before each response. Returns true if the response must be discarded, because the request will run again. */
   postpones(request: RpcRequest, bytes: number): boolean {
-    if (this.running.size > 0 && this.running.delete(request)) queueMicrotask(() => this.resume());
+    if (this.running.size > 0 && this.running.delete(request)) queueMicrotask(contained(() => this.resume()));
     if (request.kind === "write" || bytes < postponedBytesMin || this.socket.bufferedBytes <= this.backlogBytesMax)
       return false;
     this.queue.push({ request, bytes });

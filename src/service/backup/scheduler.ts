@@ -1,4 +1,5 @@
 /** Runs scheduled backups on the leader of `default`. A new leader continues the schedule from the replicated result. */
+import { detach } from "../../net/http/failure_boundary.ts";
 import process from "node:process";
 import { ProaError } from "../../lib/errors.ts";
 import type { Logger } from "../../lib/logger.ts";
@@ -38,7 +39,7 @@ export class BackupScheduler {
   private wait(): void {
     const { clock } = this.context;
     if (this.stopped.signal.aborted) return;
-    this.cancelTimer = clock.at(clock.now() + tickMs, () => void this.tick().then(() => this.wait()));
+    this.cancelTimer = clock.at(clock.now() + tickMs, () => detach(this.tick().finally(() => this.wait())));
   }
 
   private async tick(): Promise<void> {

@@ -1,4 +1,5 @@
 /** Finds out the committed voters of every space from its leader, and waits for spaces to follow a change. */
+import { detach } from "../../net/http/failure_boundary.ts";
 import { pathInSpace } from "../../client/space_path.ts";
 import { isRecord } from "../../lib/json.ts";
 import { sleep } from "../../lib/sleep.ts";
@@ -33,7 +34,7 @@ export function surveySpaceVoters(call: Call, spaces = call.context.node.spaces.
       cancel();
       resolve(new Map(confirmed));
     };
-    for (const report of reports) void report.then(add);
+    for (const report of reports) detach(report.then(add));
   });
 }
 

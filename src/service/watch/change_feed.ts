@@ -3,6 +3,7 @@
  * of a write depends only on the watchers that it matches. The feed serves watchers that are up to date. A watcher that
  * is behind reads the history itself and subscribes once it has caught up.
  */
+import { contained, reportInternalError } from "../../net/http/failure_boundary.ts";
 import { ProaError } from "../../lib/errors.ts";
 import type { Clock } from "../../node/mod.ts";
 import {
@@ -128,14 +129,19 @@ export class ChangeFeed {
   private read(): void {
     this.isReading = true;
     this.source.read({ ...allChanges, from: this.next }, (body) => {
-      const answer = body === null ? null : changesOrError(body);
-      // After a failure, each subscriber finds the cause when it reads the history.
-      if (answer === null || answer instanceof ProaError) this.dropAll();
-      else this.dispatch(answer);
+      try {
+        const answer = body === null ? null : changesOrError(body);
+        // After a failure, each subscriber finds the cause when it reads the history.
+        if (answer === null || answer instanceof ProaError) this.dropAll();
+        else this.dispatch(answer);
+      } catch (error) {
+        reportInternalError("request", error);
+        this.dropAll();
+      }
       this.isReading = false;
       const listeners = [...this.advanceListeners];
       this.advanceListeners.clear();
-      for (const listener of listeners) listener();
+      for (const listener of listeners) contained(listener)();
       this.schedule();
     });
   }
@@ -152,7 +158,13 @@ export class ChangeFeed {
     for (const subscription of this.match(changes, next.revision - 1)) {
       const { subscriber, matched } = subscription;
       subscription.matched = null;
-      if (matched !== null && this.subscriptions.has(subscriber)) subscriber.onChanges(matched);
+      if (matched === null || !this.subscriptions.has(subscriber)) continue;
+      try {
+        subscriber.onChanges(matched);
+      } catch (error) {
+        reportInternalError("request", error);
+        this.drop(subscriber);
+      }
     }
     this.next = { revision: next.revision, skip: 0 }; // A partial last revision is read again.
   }
@@ -173,7 +185,7 @@ export class ChangeFeed {
 
   private drop(subscriber: Subscriber): void {
     const from = this.unsubscribe(subscriber);
-    if (from !== null) subscriber.onDropped(from);
+    if (from !== null) contained(() => subscriber.onDropped(from))();
   }
 }
 
