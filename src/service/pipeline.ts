@@ -18,7 +18,7 @@ import { groupZero, spaceOf } from "./group.ts";
 import { nodeTimeoutMs, type ServiceLimits } from "./limits.ts";
 import { inTime } from "./metrics/in_time.ts";
 import { failed, type OnOutcome, type ServiceOutcome, type ServiceRequest } from "./request.ts";
-import { bindRequestIds, type BoundRequest, checkReceipts, type IdConflict } from "./request_ids.ts";
+import { bindRequestIds, type BoundRequest, checkReceipts } from "./request_ids.ts";
 import type { Router } from "./routing/router.ts";
 import { Validator } from "./validator.ts";
 
@@ -38,10 +38,16 @@ interface Attempt {
   readonly done: OnOutcome;
   /** Whether the access policy was refreshed for this request. That happens at most once. */
   isRefreshed: boolean;
-  hadIdConflict: boolean;
 }
 
+/** How long one attempt to agree on the level for request owners may take, and the pause between attempts. */
+const ownerLevelTimeoutMs = 2000;
+const ownerLevelRetryMs = 10_000;
+
 export class Pipeline {
+  private ownerLevelTriedAt = -Infinity;
+  /** The requests that wait for the first attempt, in order; null before and after it. */
+  private awaitingOwnerLevel: Attempt[] | null = null;
   private readonly validator: Validator;
 
   constructor(private readonly options: PipelineOptions) {
@@ -51,7 +57,7 @@ export class Pipeline {
   /** Runs one request. `done` is called within the timeout of the request. */
   submit(request: ServiceRequest, done: OnOutcome): void {
     const deadline = this.options.clock.now() + nodeTimeoutMs(request.timeoutMs);
-    const attempt = { request, deadline, done, isRefreshed: false, hadIdConflict: false };
+    const attempt = { request, deadline, done, isRefreshed: false };
     const invalid = this.validator.check(request);
     if (invalid === null) this.authorizeAndRoute(attempt);
     else if (invalid.code === "UPGRADE_NEEDED") this.raiseLevel(attempt, this.validator.levelNeeded(request));
@@ -83,6 +89,7 @@ export class Pipeline {
     const { rules } = access;
     const denial = this.denialOf(request);
     if (denial !== null) return this.refreshOrDeny(attempt, denial);
+    if (rules.enabled && this.waitsForOwnerLevel(attempt)) return;
     const bound = this.bind(request);
     const routed = bound === null ? request : { ...request, body: bound.commands, inFrame: true };
     router.route(routed, rules, deadline, (outcome) => {
@@ -92,7 +99,7 @@ export class Pipeline {
         return this.refreshOrDeny(again(attempt), outcome.error);
       if (bound === null || outcome.kind === "failed") return attempt.done(this.complete(request, rules, outcome));
       const body = checkReceipts(outcome.body, bound, () => this.rightsOf(request).mayReadAll);
-      if (typeof body === "string") this.onIdConflict(attempt, body);
+      if (body === null) this.fail(attempt, reusedError());
       else attempt.done(this.complete(request, rules, { ...outcome, body }));
     });
   }
@@ -107,13 +114,31 @@ export class Pipeline {
     return bindRequestIds(request, enabled ? caller.user : null, node.view(groupZero).level);
   }
 
-  /** Two users can use the same id only from feature level 4, so the first such conflict raises the level. */
-  private onIdConflict(attempt: Attempt, conflict: IdConflict): void {
-    const reject = (): void => this.fail(attempt, reusedError());
-    if (conflict === "otherRequest" || attempt.hadIdConflict) return reject();
-    attempt.hadIdConflict = true;
-    const raised = this.options.raiseLevel({ level: levelOf.origins, deadline: attempt.deadline });
-    raised.then(() => this.authorizeAndRoute(attempt), reject).catch(report);
+  /**
+   * Request ids have an owner from feature level 4, so the first id of an authenticated user raises the level. Requests
+   * wait only for the first attempt. If a member is older or down, they continue unowned while later attempts run.
+   */
+  private waitsForOwnerLevel(attempt: Attempt): boolean {
+    const { node, clock, raiseLevel } = this.options;
+    const { kind, body, caller = stranger } = attempt.request;
+    if (kind !== "write" || caller.isForwarded || !hasRequestId(body)) return false;
+    const now = clock.now();
+    if (now >= this.ownerLevelTriedAt + ownerLevelRetryMs && node.view(groupZero).level < levelOf.origins) {
+      if (this.ownerLevelTriedAt === -Infinity) this.awaitingOwnerLevel = [];
+      this.ownerLevelTriedAt = now;
+      const deadline = now + Math.min(ownerLevelTimeoutMs, (attempt.deadline - now) / 2);
+      raiseLevel({ level: levelOf.origins, deadline })
+        .finally(() => {
+          const waiting = this.awaitingOwnerLevel ?? [];
+          this.awaitingOwnerLevel = null;
+          for (const one of waiting) this.authorizeAndRoute(one);
+        })
+        .catch((error: unknown) => {
+          if (!(error instanceof ProaError)) report(error);
+        });
+    }
+    this.awaitingOwnerLevel?.push(attempt);
+    return this.awaitingOwnerLevel !== null;
   }
 
   private rightsOf(request: ServiceRequest): Rights {

@@ -1,5 +1,6 @@
 /** Binds requests with an id to their content and their user, and checks a stored response against both. */
 import { hash } from "node:crypto";
+import { touchesLeases } from "../auth/permits.ts";
 import { ByteReader } from "../lib/byte_reader.ts";
 import { ByteWriter } from "../lib/byte_writer.ts";
 import { CorruptError } from "../lib/errors.ts";
@@ -7,6 +8,7 @@ import {
   beginOnce,
   CommandCursor,
   decodeOnce,
+  decodeTxn,
   endOnce,
   fingerprintOf,
   haveDifferentOwners,
@@ -16,7 +18,7 @@ import {
   readStoredResponse,
   readTxnResult,
   type RequestOrigin,
-  writeMarks,
+  writeMark,
   writeResult,
 } from "../wire/mod.ts";
 import type { ServiceRequest } from "./request.ts";
@@ -26,10 +28,9 @@ export interface BoundRequest {
   readonly commands: Uint8Array;
   /** For each command; null for a command without an id. */
   readonly origins: readonly (RequestOrigin | null)[];
+  /** Set below feature level 4 if a matching fingerprint means the same commands, which the caller may run. */
+  readonly matchesByContent: boolean;
 }
-
-/** Why a stored response is not the response to this request. Nothing was applied. */
-export type IdConflict = "otherRequest" | "otherUser";
 
 const headroom = new Uint8Array(payloadHeaderBytesMax);
 
@@ -41,6 +42,10 @@ export function bindRequestIds(
 ): BoundRequest {
   const owner = user === null ? 0 : Number.parseInt(hash("sha256", user).slice(0, 13), 16);
   const hasField = level >= levelOf.origins;
+  // Without an owner, only the commands can show that the values in a stored response are for this user.
+  const needsContent =
+    fingerprint !== undefined && !hasField && user !== null && (readsKeys(body) || touchesLeases(body));
+  const supplied = needsContent ? undefined : fingerprint;
   const origins: (RequestOrigin | null)[] = [];
   const writer = new ByteWriter(body.length + 96);
   writer.bytes(headroom);
@@ -51,25 +56,29 @@ export function bindRequestIds(
       continue;
     }
     const { born, session, seq, commands, origin: given } = decodeOnce(cursor.body());
-    const origin = { fingerprint: fingerprint ?? given?.fingerprint ?? fingerprintOf(commands), owner };
+    const origin = { fingerprint: supplied ?? given?.fingerprint ?? fingerprintOf(commands), owner };
     const begin = beginOnce(writer, { born, session, seq, origin: hasField ? origin : undefined });
     writer.bytes(commands);
-    if (!hasField) writeMarks(writer, origin);
+    if (!hasField) writeMark(writer, origin.fingerprint);
     endOnce(writer, begin);
     origins.push(origin);
   }
-  return { commands: writer.peek().subarray(headroom.length), origins };
+  return {
+    commands: writer.peek().subarray(headroom.length),
+    origins,
+    matchesByContent: !hasField && supplied === undefined,
+  };
 }
 
 /**
- * The results without their receipts, or the conflict of a request that has a single command. Among several commands,
- * one with a conflict gets the status `requestExpired`.
+ * The results without their receipts, or null if the id of a single command belongs to another request. Among several
+ * commands, such a command gets the status `requestExpired`.
  */
 export function checkReceipts(
   results: Uint8Array,
-  { origins }: BoundRequest,
+  { origins, matchesByContent }: BoundRequest,
   mayReadAll: () => boolean,
-): Uint8Array | IdConflict {
+): Uint8Array | null {
   const reader = new ByteReader(results);
   const writer = new ByteWriter(results.length);
   for (const origin of origins) {
@@ -79,22 +88,20 @@ export function checkReceipts(
       continue;
     }
     const stored = readStoredResponse(result.body);
-    const conflict = conflictOf(stored.origin, origin);
-    if (conflict !== null && origins.length === 1) return conflict;
-    // An older build recorded no owner, so the values in its response may be those of another user.
-    const isUnowned = origin.owner !== 0 && (stored.origin?.owner ?? 0) === 0;
-    const isWithheld = conflict !== null || (isUnowned && !mayReadAll() && containsReads(stored.results));
+    const isReused =
+      stored.origin !== null &&
+      (stored.origin.fingerprint !== origin.fingerprint || haveDifferentOwners(stored.origin, origin));
+    if (isReused && origins.length === 1) return null;
+    // Without a recorded owner, the values in the response may be those of another user.
+    const isUnowned =
+      origin.owner !== 0 && (stored.origin === null || (stored.origin.owner === 0 && !matchesByContent));
+    const isWithheld = isReused || (isUnowned && !mayReadAll() && containsReads(stored.results));
     writeResult(
       writer,
       isWithheld ? { ...result, status: "requestExpired", body: undefined } : { ...result, body: stored.results },
     );
   }
   return writer.peek();
-}
-
-function conflictOf(stored: RequestOrigin | null, origin: RequestOrigin): IdConflict | null {
-  if (haveDifferentOwners(stored, origin)) return "otherUser";
-  return stored === null || stored.fingerprint === origin.fingerprint ? null : "otherRequest";
 }
 
 function containsReads(results: Uint8Array): boolean {
@@ -106,6 +113,16 @@ function containsReads(results: Uint8Array): boolean {
     } catch (error) {
       if (!(error instanceof CorruptError)) throw error; // otherwise it is not the result of a transaction
     }
+  }
+  return false;
+}
+
+function readsKeys(commands: Uint8Array): boolean {
+  for (const cursor = new CommandCursor(commands); cursor.next();) {
+    if (cursor.kind === "query" || (cursor.kind === "once" && readsKeys(decodeOnce(cursor.body()).commands)))
+      return true;
+    const txn = cursor.kind === "txn" ? decodeTxn(cursor.body()) : null;
+    if (txn !== null && (readsKeys(txn.then) || readsKeys(txn.else))) return true;
   }
   return false;
 }

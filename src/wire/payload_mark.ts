@@ -1,12 +1,10 @@
 /**
- * How logs below feature level 4 represent the origin of a request: as trailing renewals of leases that cannot exist.
- * The last mark is the fingerprint. The mark before it, if any, is the owner; older builds pass its result through,
- * and clients ignore it. A cluster that may still contain such builds cannot use the field in once_codec.ts.
+ * How logs below feature level 4 store the fingerprint of a request: as a trailing renewal of a lease that cannot exist.
+ * From level 4 on, marks are only read; once_codec.ts has the field that replaces them.
  */
 import { ByteReader } from "../lib/byte_reader.ts";
 import type { ByteWriter } from "../lib/byte_writer.ts";
 import { writeLease } from "./lease_codec.ts";
-import type { RequestOrigin } from "./once_codec.ts";
 import type { CommandResult } from "./result_codec.ts";
 
 /** Stores never grant a lease id from this number up. */
@@ -16,9 +14,8 @@ export function isPayloadMark(leaseId: number): boolean {
   return leaseId >= markMin;
 }
 
-/** Appends `origin` to the commands of a request, for a cluster below feature level 4. */
-export function writeMarks(writer: ByteWriter, { fingerprint, owner }: RequestOrigin): void {
-  if (owner !== 0) writeLease(writer, { kind: "renew", id: markMin + owner });
+/** Appends the fingerprint to the commands of a request, for a cluster below feature level 4. */
+export function writeMark(writer: ByteWriter, fingerprint: number): void {
   writeLease(writer, { kind: "renew", id: markMin + fingerprint });
 }
 

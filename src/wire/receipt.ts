@@ -24,15 +24,12 @@ export function writeReceipt(writer: ByteWriter, { fingerprint, owner }: Request
   writeResult(writer, { status: "receipt", revision: 0, modRevision: 0, changed: 0, body: body.peek() });
 }
 
-/** Separates the results from the receipt, or from the marks that are used below feature level 4. */
+/** Separates the results from the receipt, or from the mark that is used below feature level 4. */
 export function readStoredResponse(stored: Uint8Array): StoredResponse {
   if (stored.length === 0) return { results: stored, origin: null };
-  let previous = 0;
+
   let last = 0;
-  for (let at = 0; at < stored.length; at = resultsEnd(stored, at, 1)) {
-    previous = last;
-    last = at;
-  }
+  for (let at = 0; at < stored.length; at = resultsEnd(stored, at, 1)) last = at;
   const result = readResult(new ByteReader(stored.subarray(last)));
   if (result.status === "receipt" && result.body !== undefined) {
     const reader = new ByteReader(result.body);
@@ -40,9 +37,7 @@ export function readStoredResponse(stored: Uint8Array): StoredResponse {
   }
   const fingerprint = markIn(result);
   if (fingerprint === null) return { results: stored, origin: null };
-  // The first result always belongs to a command of the client.
-  const owner = previous === 0 ? null : markIn(readResult(new ByteReader(stored.subarray(previous))));
-  return { results: stored.subarray(0, owner === null ? last : previous), origin: { fingerprint, owner: owner ?? 0 } };
+  return { results: stored.subarray(0, last), origin: { fingerprint, owner: 0 } };
 }
 
 /** Whether two requests are known to come from different users. */

@@ -14,7 +14,7 @@ import {
   levelOf,
   type RpcRequest,
   writeGet,
-  writeMarks,
+  writeMark,
   writeOnce,
   writePut,
   writeRules,
@@ -78,10 +78,10 @@ function withUsers(use: (node: ClusterNode) => Promise<void>): Promise<void> {
   });
 }
 
-test("two users with the same request id each run once, across a change of the feature level", () =>
+test("two users with the same request id each run once, and the first id raises the feature level", () =>
   withUsers(async (node) => {
     const first = await txnAs("root", node, "secret");
-    expect(node.node.view(0).level).toBe(levelOf.users);
+    expect(node.node.view(0).level).toBe(levelOf.origins);
     const second = await txnAs("writer", node, "app/a");
     expect(second.answer).toMatchObject({ revision: 4, results: [{ found: false }, { op: "put" }] });
     expect(node.node.view(0).level).toBe(levelOf.origins);
@@ -99,13 +99,20 @@ test("while the level cannot rise, the second user of a request id is rejected",
     await (await cluster.follower()).service.stop();
     expect((await txnAs("root", leader, "secret")).status).toBe(200);
     expect(errorIn((await txnAs("writer", leader, "app/a")).answer).code).toBe("REQUEST_REUSED");
+    const own = { body: readAndWrite("app/a"), headers: { ...basic("writer"), ...sameId, "idempotency-key": "1-own" } };
+    for (let i = 0; i < 2; i++)
+      expect((await send(leader.url, "POST /v1/txn", own)).answer).toMatchObject({
+        revision: 3,
+        results: [{ found: false }, { op: "put" }],
+      });
+    expect(leader.node.view(0).level).toBe(levelOf.users);
   }));
 
 test("values in a response that an older build stored are withheld from a limited user", () =>
   withUsers(async (node) => {
     const commands = new ByteWriter();
     commands.bytes(readInTxn("secret"));
-    writeMarks(commands, { fingerprint: fingerprintOf(keyBytes("nightly")), owner: 0 });
+    writeMark(commands, fingerprintOf(keyBytes("nightly")));
     const old = written((writer) => writeOnce(writer, { ...id, commands: commands.peek() }));
     await new Promise((resolve) =>
       node.node.write(0, { commands: old, count: 1, stamp: node.node.rules(0).stamp }, resolve),
