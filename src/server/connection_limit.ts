@@ -1,4 +1,5 @@
 /** Bounds the clients of a node by its file descriptors: closes idle connections, refuses new ones, and logs both. */
+import { OutputBudget } from "../net/http/output_budget.ts";
 import type { ConnectionLimit, ServerRequest } from "../net/http/types.ts";
 import { ProaError } from "../lib/errors.ts";
 import type { Logger } from "../lib/logger.ts";
@@ -53,7 +54,15 @@ export function newConnectionLimit(options: ConnectionLimitOptions): ConnectionL
       "the other file descriptors are kept for files and peers: raise the limit (ulimit -n) to serve more clients";
     logger.log("warn", "client connection limit reached", { connections: connectionsMax(), ...counts, reason });
   };
+  const slow = { closed: 0, loggedAt: -Infinity };
+  const output = new OutputBudget(() => {
+    slow.closed++;
+    if (clock.now() < slow.loggedAt + quietMs) return;
+    slow.loggedAt = clock.now();
+    logger.log("warn", "closing slow clients", { closed: slow.closed, reason: "too much output is unread" });
+  });
   return {
+    output,
     connectionsMax,
     idleMsMin,
     reserve: { size: reserveSize, isPeer: (request) => isPeer(request, access) },

@@ -164,7 +164,7 @@ export class WebSocketStream implements ServerWebSocket, SwitchedProtocol {
   }
 
   private post(opcode: number, payload: Uint8Array): void {
-    if (this.gathered.length === 0) queueMicrotask(this.flush);
+    if (this.gathered.length === 0) queueMicrotask(() => this.stream.guard(this.flush));
     writeFrameHeader(this.gathered, opcode, payload.length);
     this.gathered.bytes(payload);
   }

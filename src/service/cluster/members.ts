@@ -1,4 +1,5 @@
 /** Changes the members of the cluster. */
+import { throwUncaught } from "../../net/http/failure_boundary.ts";
 import { invalidRequest, ProaError } from "../../lib/errors.ts";
 import { sleep } from "../../lib/sleep.ts";
 import type { GuardedOutcome, MembershipRequest, SpaceVoters } from "../../node/mod.ts";
@@ -151,7 +152,9 @@ function change(call: Call, wanted: MemberChange): Promise<GuardedOutcome> {
         ),
       );
     });
-    const survey = (done: (voters: SpaceVoters) => void): void => void surveySpaceVoters(call).then(done);
+    const survey = (done: (voters: SpaceVoters) => void): void => {
+      surveySpaceVoters(call).then(done).catch(throwUncaught); // the survey never rejects, and `done` is consensus code
+    };
     node.changeClusterMembers({ ...wanted, survey }, (outcome) => {
       cancel();
       resolve(outcome);

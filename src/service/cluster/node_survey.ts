@@ -1,4 +1,5 @@
 /** What the other nodes say about themselves. However many clients look, each node is asked once at a time, and one that is silent delays no answer for long. */
+import { detach } from "../../net/http/failure_boundary.ts";
 import { exchange, type HttpAnswer } from "../../client/http/exchange.ts";
 import type { Security } from "../../client/security.ts";
 import { pathInSpace } from "../../client/space_path.ts";
@@ -109,16 +110,13 @@ class NodeSurvey {
   private ask(server: Server): Promise<void> {
     const { clock } = this.ports;
     const subject = this.subjectOf(server);
-    subject.asking ??= this.exchangeWith(server.id, subject).finally(() => {
+    const asking = (subject.asking ??= this.exchangeWith(server.id, subject).finally(() => {
       subject.asking = null;
-    });
+    }));
     const isSilent = subject.at !== null && subject.status === null;
     return new Promise((resolve) => {
       const cancel = clock.at(clock.now() + (isSilent ? silentPatienceMs : patienceMs), resolve);
-      void subject.asking?.then(() => {
-        cancel();
-        resolve();
-      });
+      detach(asking.finally(cancel).finally(resolve));
     });
   }
 
