@@ -1,7 +1,7 @@
 #!/bin/sh
-# Installs proa: takes one release file, verifies it, tries it, and moves it into place in one step, so that a proa
-# that is there stays whole and keeps running until the new one takes its name. Changes no other file, edits no profile.
-# Everything is inside functions and the last line calls main: half a download of this script does nothing.
+# Installs proa: verifies a release file, checks that it runs, and renames it into place atomically, so an existing
+# installation keeps working throughout. Changes no other file and no shell profile.
+# All code is in functions and the last line calls main, so a truncated download of this script does nothing.
 set -eu
 
 usage() {
@@ -10,22 +10,22 @@ Installs proa, one executable.
 
 Usage: install.sh [options]
 
-  --from PLACE   where proa comes from: a release directory, one file of it, or the https:// or file:// address of
-                 either (default: the release that lies beside this script). PLACE must have SHA256SUMS
-  --version V    which version, where PLACE has several
-  --dir DIR      where proa goes (default: ~/.local/bin, for root /usr/local/bin)
-  --dry-run      says what would be done, and does nothing
-  --uninstall    removes DIR/proa
-  -h, --help     this text
+  --from SOURCE  a release directory or file, as a path or an https:// or file:// URL; the directory must contain
+                 SHA256SUMS (default: the release next to this script)
+  --version V    the version to install, if SOURCE has several
+  --dir DIR      the installation directory (default: ~/.local/bin, or /usr/local/bin for root)
+  --dry-run      print what would be done without doing it
+  --uninstall    remove DIR/proa
+  -h, --help     show this help
 
-Downloads need curl or GNU wget, which check the certificate of the server; their settings files are not read.
+Downloads require curl or GNU wget, which verify the server's certificate. Their configuration files are ignored.
 
 Exit status: 0 done, 1 failed and nothing changed, 2 wrong usage.
 USAGE
 }
 
 main() {
-  trust_no_surroundings
+  sanitize_environment
   from='' version='' dir='' dry_run=no action=install
   while [ $# -gt 0 ]; do
     case $1 in
@@ -49,9 +49,9 @@ main() {
   "$action"
 }
 
-# An exported function would take the place of a program (in bash), GZIP adds options, and a lax umask lets others write to
-# what is made here.
-trust_no_surroundings() {
+# An exported function could shadow a program (in bash), GZIP adds options, and a lax umask would let other users
+# write to the installed files.
+sanitize_environment() {
   unset -f command curl wget gzip sha256sum shasum openssl cat chmod id mkdir mktemp mv rm sed tr uname || :
   unset GZIP
   umask 022
@@ -114,7 +114,7 @@ clean_up() {
 
 uninstall() {
   if [ ! -f "$target" ] && [ ! -L "$target" ]; then
-    fail "Cannot uninstall: there is no $target" "name the directory it is in with --dir"
+    fail "Cannot uninstall: there is no $target" "specify the installation directory with --dir"
   fi
   if [ "$dry_run" = yes ]; then
     echo "would remove $target"
@@ -132,20 +132,20 @@ detect_platform() {
     MINGW* | MSYS* | CYGWIN* | Windows*)
       fail "Cannot install on Windows" "copy the windows-x64.exe file of the release to a directory in PATH"
       ;;
-    *) fail "Cannot install on $(uname -s): proa is made for Linux and macOS" "build it from its sources" ;;
+    *) fail "Cannot install on $(uname -s): proa supports Linux and macOS" "build it from source" ;;
   esac
   case $(uname -m) in
     x86_64 | amd64) arch=x64 ;;
     aarch64 | arm64) arch=arm64 ;;
-    *) fail "Cannot install on $(uname -m): proa is made for x86-64 and arm64" "build it from its sources" ;;
+    *) fail "Cannot install on $(uname -m): proa supports x86-64 and arm64" "build it from source" ;;
   esac
-  # A translated shell on an Apple machine claims the other processor.
+  # Under Rosetta, uname reports x86_64 on an arm64 Mac.
   if [ "$os" = darwin ] && [ "$(sysctl -n hw.optional.arm64 2>/dev/null)" = 1 ]; then arch=arm64; fi
   platform=$os-$arch
   if [ "$os" = linux ] && uses_musl; then platform=$platform-musl; fi
 }
 
-# A file ld-musl beside glibc decides nothing (a package may bring it), so what the system says comes first.
+# A package can install ld-musl on a glibc system, so getconf and ldd take precedence.
 uses_musl() {
   if getconf GNU_LIBC_VERSION >/dev/null 2>&1; then return 1; fi
   case $(ldd --version 2>&1) in
@@ -189,28 +189,28 @@ choose_source() {
           *) base=. ;;
         esac
       else
-        fail "Cannot read $from: no such file or directory" "give --from a release directory or one file of it"
+        fail "Cannot read $from: no such file or directory" "give --from a release directory or a release file"
       fi
       ;;
   esac
   if [ -n "$file" ] && [ -n "$version" ]; then misuse "--version chooses from a directory, and --from names a file"; fi
 }
 
-# Sets tool to what downloads from the address in from. SHA256SUMS comes from there as well, so all trust hangs on the
-# certificate of the server: of the programs that are called wget only the one of GNU is known to check it.
+# Sets tool to the download program. SHA256SUMS comes from the same server, so all trust depends on the server's
+# certificate. GNU wget is the only wget known to verify it.
 choose_tool() {
-  tool='' reason="there is neither curl nor wget"
+  tool='' reason="neither curl nor wget is installed"
   if command -v curl >/dev/null 2>&1; then
     case $from/$(curl -q --version 2>/dev/null) in
       http://* | *" https "* | *" https") tool=curl ;;
-      *) reason="curl has no https here" ;;
+      *) reason="this curl does not support https" ;;
     esac
   fi
   if [ -z "$tool" ] && command -v wget >/dev/null 2>&1; then
     case $from/$(wget --version 2>/dev/null) in
       http://*) tool=plain_wget ;;
       *"/GNU Wget"*) tool=wget ;;
-      *) reason="wget checks no certificate here" ;;
+      *) reason="this wget may not verify certificates" ;;
     esac
   fi
   if [ -z "$tool" ]; then fail "Cannot download: $reason" "install curl, or fetch the release and use --from"; fi
@@ -225,13 +225,13 @@ default_source() {
   for from in "$beside" "$beside/dist/release"; do
     if [ -f "$from/SHA256SUMS" ]; then return; fi
   done
-  misuse "there is no release beside this script, so --from is needed"
+  misuse "there is no release beside this script, so --from is required"
 }
 
 # Sets file and sum: the file for this platform, and what its SHA-256 must be.
 choose_file() {
   sums=$(read_source SHA256SUMS) ||
-    fail "Cannot verify anything from $base: its SHA256SUMS cannot be read" "it has to lie beside the file, and the address to be right"
+    fail "Cannot verify the release from $base: its SHA256SUMS cannot be read" "check the address; SHA256SUMS must be next to the release file"
   found='' sum='' versions=0
   while read -r listed_sum listed; do
     listed=${listed#\*}
@@ -256,7 +256,7 @@ SUMS
     fail "Cannot install $wanted: SHA256SUMS of $base does not list it" "it lists: $(list_files)"
   fi
   if [ "$versions" -gt 1 ]; then
-    fail "Cannot choose: $base has several versions: $(list_files)" "choose one with --version"
+    fail "Cannot choose a version: $base has several versions: $(list_files)" "choose one with --version"
   fi
   file=$found
 }
@@ -288,7 +288,7 @@ obtain() {
 read_source() {
   case $base in
     https://*) "download_with_$tool" "$base/$1" ;;
-    http://*) # this machine, which no proxy stands before
+    http://*) # loopback, so bypass any proxy
       (
         unset http_proxy HTTP_PROXY all_proxy ALL_PROXY
         "download_with_$tool" "$base/$1"
@@ -304,7 +304,7 @@ download_with_curl() {
   curl -q --fail --silent --show-error --location --proto "=${1%%://*}" --proto-redir =https "$1"
 }
 
-# Without ~/.wgetrc and its like. This one would follow a redirect to http://, and tells only afterwards.
+# Without ~/.wgetrc and its like. wget follows redirects to http://, so its log is checked afterwards.
 download_with_wget() {
   wget --no-config --check-certificate --server-response -O - "$1" 2>"$temporary/log" || {
     sed -n -e '/ERROR/p' -e '/rror:/p' "$temporary/log" >&2
@@ -331,26 +331,26 @@ sha256() {
   elif command -v openssl >/dev/null 2>&1; then
     actual=$(openssl dgst -sha256 -r <"$1")
   else
-    fail "Cannot verify $1: there is neither sha256sum nor shasum nor openssl" "install one of them"
+    fail "Cannot verify $1: none of sha256sum, shasum and openssl is installed" "install one of them"
   fi
   actual=${actual%% *}
 }
 
-# Sets staged: the executable under a name of its own beside the target, because only inside one file system does a
-# rename replace a file in one step; and installed_version, what it says of itself when it is tried.
+# Sets staged: a temporary copy next to the target, because a rename is atomic only within one file system.
+# Sets installed_version: the output of its version command.
 stage() {
   mkdir -p "$dir" 2>/dev/null || fail "Cannot create $dir" "$(directory_hint)"
   staged=$(mktemp "$dir/.proa.XXXXXX" 2>/dev/null) || fail "Cannot write to $dir" "$(directory_hint)"
   case $file in
-    *.gz) gzip -dc <"$obtained" >"$staged" || fail "Cannot unpack $file to $dir" "gzip and disk space are needed" ;;
-    *) cat <"$obtained" >"$staged" || fail "Cannot copy $file to $dir" "disk space is needed" ;;
+    *.gz) gzip -dc <"$obtained" >"$staged" || fail "Cannot unpack $file to $dir" "check that gzip is installed and the disk has free space" ;;
+    *) cat <"$obtained" >"$staged" || fail "Cannot copy $file to $dir" "check the free disk space" ;;
   esac
   chmod 755 "$staged"
   installed_version=$("$staged" version </dev/null 2>/dev/null) ||
-    fail "Cannot run $file on this machine ($platform)" "choose the file for this platform, and a --dir that may hold programs"
+    fail "Cannot run $file on this machine ($platform)" "choose the file for this platform, and a --dir that is not mounted noexec"
 }
 
-# Says how Tab completes commands in the shell of this user, where proa has a script for it.
+# Prints how to enable completion, if the user's shell is supported.
 suggest_completion() {
   case ${SHELL:-} in
     */bash) echo "to complete commands with Tab, add to ~/.bashrc: eval \"\$(proa completion bash)\"" ;;
@@ -360,10 +360,10 @@ suggest_completion() {
 }
 
 directory_hint() {
-  echo "choose a directory that you may write to with --dir, or run as root"
+  echo "choose a writable directory with --dir, or run as root"
 }
 
-# Says what keeps the command proa from starting the one that was installed.
+# Warns if PATH does not resolve proa to the installed file.
 check_path() {
   case :${PATH:-}: in
     *:"$dir":*) ;;

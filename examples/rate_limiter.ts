@@ -1,5 +1,5 @@
 /**
- * A rate limiter that all instances of a service share: at most so many calls in each window of time, counted by
+ * A rate limiter that all instances of a service share: a fixed number of calls per time window, counted by
  * compare-and-set. The counter has a lease, so it expires at the end of the window.
  *
  *     rate_limiter.ts ada 3 10000 5      # user, limit, milliseconds, how many calls to try
@@ -28,7 +28,7 @@ async function allow(
       found === null
         ? await client.put(key, "1", { ifAbsent: true, ttlMs: windowMs })
         : await client.txn({
-            // The same lease: the window ends when it would have ended.
+            // Reuse the lease, so that the window is not extended.
             if: [{ key, modRevision: found.modRevision }],
             then: [{ put: key, value: `${count + 1}`, lease: found.lease }],
           });

@@ -21,7 +21,7 @@ const introduction = `# The command line
 
 <!-- Made by scripts/generate_cli_docs.ts from the table of commands. -->
 
-\`proa help\`, \`proa help kv\` and \`proa help kv put\` (or \`proa kv put --help\`) show what is written here.`;
+\`proa help\`, \`proa help kv\` and \`proa help kv put\` (or \`proa kv put --help\`) print the same information.`;
 
 function globals(): string {
   const twins = Object.keys(globalOptions).flatMap((name) => {
@@ -34,11 +34,13 @@ Global options can appear before or after the command.
 
 ${optionTable(globalRows())}
 
-${twins.join(", ")} stand for the flags of the same name; \`PROA_QUIET\` and \`PROA_VERBOSE\` are \`1\` or \`0\`. A flag wins over the environment, and
-the environment over the default. \`NO_COLOR\` is respected. \`.env\` files are never read, and proxies for the web are never used.
+These variables set the flags of the same name: ${twins.join(", ")}.
+\`PROA_QUIET\` and \`PROA_VERBOSE\` take \`1\` or \`0\`. A flag overrides a variable, and a variable overrides the default.
+proa respects \`NO_COLOR\`, never loads \`.env\` files, and ignores HTTP proxy settings.
 
-\`--timeout\` ends every command, unless its description says what else it limits: a request that was not answered in time exits with 3 or 4, what would go on with
-124. \`PROA_TIMEOUT\` does not end \`node start\` and \`demo\`. Without either a request has 5 seconds, and input as long as it takes.
+\`--timeout\` limits the whole command, unless the command's description says otherwise. A request that times out exits
+with 3 or 4; a waiting or long-running command exits with 124. \`PROA_TIMEOUT\` does not apply to \`node start\` and
+\`demo\`. By default, each request has 5 seconds, and reading input has no time limit.
 
 Durations are written \`150ms\`, \`2s\`, \`1.5s\`, \`5m\`, \`1h\`.`;
 }
@@ -47,35 +49,40 @@ const exitCodes = `## Exit status
 
 | status | meaning | what a script does |
 |---|---|---|
-| 0 | done, or the condition is true; also when the reader closed the pipe | goes on |
+| 0 | done, or the condition is true; also when the reader closed the pipe | continues |
 | 1 | internal error | reports a bug |
-| 2 | usage or configuration is invalid, or the cluster can never do it: a value is too large, a member unknown | fixes the call |
+| 2 | usage or configuration is invalid, or the request can never succeed, such as an oversized value or an unknown member | fixes the call |
 | 3 | not applied, and may succeed later: unreachable, no leader, no quorum, overloaded, too slow | retries safely |
-| 4 | outcome unknown: sent, and no answer came; of \`lock\`: the lock was lost, and its program ended | repeats with the \`--request-id\` that the message names, else looks first |
+| 4 | outcome unknown: the request was sent, but no response arrived; for \`lock\`: the lock was lost and the program was stopped | repeats with the \`--request-id\` from the message, or checks the outcome first |
 | 5 | key or object not found | normal branch |
-| 6 | precondition failed (\`--if-absent\`, \`--if-rev\`); JSON has the current revision, 0 where the key does not exist | normal branch |
-| 7 | a check says no (\`cluster status --check\`) | alerts |
+| 6 | precondition failed (\`--if-absent\`, \`--if-rev\`); JSON has the current revision, or 0 if the key does not exist | normal branch |
+| 7 | a check failed (\`cluster status --check\`) | alerts |
 | 8 | not authorised | fixes credentials |
 | 9 | local resource: port busy, data directory locked or foreign, disk full, corrupt log | calls the operator |
-| 124 | \`--timeout\` was over: of a command that waits, or goes on until it is ended | |
+| 124 | \`--timeout\` expired in a waiting or long-running command | |
 | 130, 143 | ended by SIGINT, SIGTERM | |`;
 
 const output = `## Output
 
 Data goes to stdout, everything else to stderr. \`--output json\` prints one JSON document on one line, \`--output jsonl\` a line for each
-element of a list; names of fields never change their meaning. Bytes are a string where they are valid UTF-8, else base64 in a field with
+element of a list; fields never change their meaning. Bytes are a string if they are valid UTF-8, otherwise base64 in a field with
 \`_b64\` at the end of its name.
 
-An error is a line \`proa: error: …\`, with what was tried in parentheses where endpoints were asked, and a line \`hint: …\` that says what to
-do next. In JSON it is one object on stderr:
+An error is a line \`proa: error: …\`, with the endpoints that were tried in parentheses, followed by a line \`hint: …\`
+that suggests a next step. With JSON output, the error is one object on stderr:
 
-    {"error":{"code":"NO_LEADER","exit":3,"message":"…","hint":"…","applied":"no","tried":["127.0.0.1:5001: connection refused"]}}
+\`\`\`json
+{"error":{"code":"NO_LEADER","exit":3,"message":"…","hint":"…","applied":"no","tried":["127.0.0.1:5001: connection refused"]}}
+\`\`\`
 
-\`applied\` says whether the command took effect: \`no\`, \`unknown\` or \`yes\`.
+\`applied\` says whether the command took effect: \`no\`, \`unknown\` or \`yes\`. Scripts should test \`code\` or the exit
+status, because the wording of messages can change between versions.
 
-Reads are asked of one endpoint after another until \`--timeout\`. Writes go to a node that says it is ready, and are repeated only where a node
-says that nothing was applied. When the connections to all endpoints are refused, a command fails at once;
-\`proa wait\` waits.`;
+## Retries
+
+Reads try one endpoint after another until \`--timeout\`. Writes go to a node that reports itself ready. A write is
+retried only if it was not applied, or under a request id that makes it apply at most once. If all endpoints refuse
+the connection, the command fails immediately; use \`proa wait\` to wait for a cluster.`;
 
 function groupSection(group: string): string {
   const members = commands.filter(({ path }) => path[0] === group);

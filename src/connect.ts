@@ -1,6 +1,6 @@
 /**
- * The client of a cluster, alone: what `proa/client` is in the npm package, for programs that are bundled. Loads nothing of
- * a node, and runs on Bun, Deno and every Node.js since 20.
+ * `proa/client`: the client library without any server code, suitable for bundling. Runs on Bun, Deno and Node.js 20 or
+ * newer.
  */
 import process from "node:process";
 import { Client } from "./client/client.ts";
@@ -51,8 +51,8 @@ export type { GrantedLease } from "./wire/mod.ts";
 export { ProaError, type Applied, type ErrorCode } from "./lib/errors.ts";
 
 /**
- * A client of the cluster that `endpoints` name. Nothing is sent until the first call, so it never fails for a cluster
- * that is not there; call {@link Client.close} in the end, or declare it with `using`.
+ * Creates a client for the cluster at `endpoints`. The client connects on its first call, so this succeeds even if the
+ * cluster is down. Call {@link Client.close} when done, or declare the client with `using`.
  */
 export function connect(options: ConnectOptions = {}): Client {
   return new Client(options, systemClock);

@@ -1,11 +1,7 @@
 /**
- * proa as a library: {@link connect} is a client of a cluster, {@link startNode} makes this program one of its nodes. Both
- * run on Bun, Deno and Node.js, which has to be 22.13 or newer for a node. `docs/guides/library.md` shows them at work.
- *
- * The tour of the folders: `client` is the library; `raft` is the protocol, pure and without I/O; `node` drives it through
- * the ports that `storage`, `transport` and `runtime` give a body; `kv` is the store that the log is applied to; `wire` is
- * all that knows bytes; `api` is the service port on the server in `http`; `local` are clusters of processes on one machine; `sim` runs all of it
- * from a seed; `lib` are the helpers that all of them use.
+ * proa as a library: {@link connect} creates a client, and {@link startNode} runs a node in this process. Both work on
+ * Bun, Deno and Node.js; a node requires Node.js 22.13 or newer. See docs/guides/library.md for examples, and
+ * docs/internals/architecture.md for the source layout.
  */
 import { silentLogger } from "./lib/logger.ts";
 import { formatHostPort } from "./local/server_list.ts";
@@ -23,15 +19,15 @@ export interface NodeHandle {
   readonly service: string;
   /** `host:port` for the other nodes. */
   readonly replicate: string;
-  /** Hands leadership over where it can, answers all who wait, and lets go of ports and data. May be called again. */
+  /** Transfers leadership if possible, responds to pending requests, and releases ports and files. Idempotent. */
   stop(): Promise<void>;
   [Symbol.asyncDispose](): Promise<void>;
 }
 
 /**
- * Starts a node that serves until it is stopped. Throws a {@link ProaError} that says what is in the way, and then leaves
- * nothing running. A node that finds its own disk broken while it runs throws where nobody catches, which ends the program:
- * nothing that it might still promise could be trusted.
+ * Starts a node that serves until it is stopped. If startup fails, throws a {@link ProaError} and leaves nothing
+ * running. A later disk failure raises an uncaught exception that ends the process, because the node can no longer
+ * guarantee durability.
  */
 export async function startNode(options: NodeOptions): Promise<NodeHandle> {
   const { id, logger = silentLogger } = options;

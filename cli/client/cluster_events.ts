@@ -49,7 +49,7 @@ export class ClusterEvents {
         else this.note(`${node} ${troubleOf(end)}`);
       },
       back: () => {
-        this.note(`${node} answers again`);
+        this.note(`${node} is reachable again`);
       },
     });
     this.sources.set(id, source);

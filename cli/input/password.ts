@@ -23,7 +23,7 @@ export async function askPassword(question: string, variable: string): Promise<s
 export async function newPassword(name: string): Promise<string> {
   if (!process.stdin.isTTY) return lineOfStdin();
   const password = await typed(`new password of ${name}: `);
-  if (password === (await typed("once more: "))) return password;
+  if (password === (await typed("repeat the password: "))) return password;
   throw new ProaError("USAGE", "The passwords do not match", { hint: "nothing was changed" });
 }
 

@@ -31,7 +31,7 @@ const refusals: Readonly<Record<string, readonly [reason: string, hint: string]>
   EDQUOT: ["the disk quota is exceeded", "free disk space, or use a path on another disk"],
   ENOENT: ["no such file or directory", "create the directory, or use another path"],
   ENOTDIR: ["a part of the path is not a directory", "use another path"],
-  EISDIR: ["it is a directory", "name a file"],
+  EISDIR: ["it is a directory", "specify a file"],
   ELOOP: ["it is a broken symbolic link", "use another path"],
   ENAMETOOLONG: ["the path is too long", "use another path"],
   EMFILE: ["this process has too many open files", "raise the limit, for example: ulimit -n 4096"],

@@ -1,79 +1,88 @@
-/** What the calls of the client library take, and what they give back. */
+/** Option and result types of the client library. */
 import type { Credentials } from "./credentials.ts";
 import type { Bytes } from "./keys/key_value.ts";
 import type { Selection } from "./keys/selection.ts";
 import type { Consistency, Operation } from "./operation.ts";
 
 export interface ConnectOptions {
-  /** Service ports of some nodes, as `host:port` or `https://host:port`; the others are learned. Default: 127.0.0.1:5001, :5002 and :5003. */
+  /**
+   * Service ports of some nodes, as `host:port` or `https://host:port`; the client discovers the others. Default:
+   * 127.0.0.1:5001, :5002 and :5003.
+   */
   readonly endpoints?: readonly string[];
-  /** Speaks TLS with all nodes, and says with which certificates. Default: only where endpoints begin with `https://`. */
+  /** Enables TLS with these certificates. By default, TLS is used only if the endpoints begin with `https://`. */
   readonly tls?: TlsFiles;
-  /** Where the cluster has users: a name and its password, or a token (docs/operating/users.md). */
+  /** A user name and password, or a token, if authentication is enabled (docs/operating/users.md). */
   readonly credentials?: Credentials;
-  /** The space whose keys, leases and locks are meant (docs/operating/spaces.md). Default: `default`. */
+  /** The space to operate on (docs/operating/spaces.md). Default: `default`. */
   readonly space?: string;
-  /** How long a call may take unless it says otherwise, in milliseconds. Default: 5000. */
+  /** The default timeout of a call, in milliseconds. Default: 5000. */
   readonly timeoutMs?: number;
   /**
-   * Whether a write is sent again when no answer came, within its time and so that it takes effect at most once: the store
-   * remembers requests by their ids. Without it such a write is unknown at once. Default: true.
+   * Whether to retry a write whose response was lost, until its timeout. Retries carry a request id, so the write is
+   * applied at most once. If false, such a write fails immediately with an unknown outcome. Default: true.
    */
   readonly repeatUnknown?: boolean;
 }
 
-/** Files in PEM or DER, which are read again when they change: connections that are made from then on use the new ones. */
+/** Paths of PEM or DER files. Changed files are reloaded and apply to new connections. */
 export interface TlsFiles {
-  /** The authorities whose nodes are trusted. Default: `ca.crt` beside the certificate, else those of the system. */
+  /** The CA certificates to trust. Default: `ca.crt` next to the certificate, or the system trust store. */
   readonly ca?: string;
   /** The certificate of this client. */
   readonly cert?: string;
-  /** Its private key. Default: in the file of the certificate, or beside it: `ada.key` for `ada.crt`. */
+  /** The private key. Default: in the certificate file or next to it, such as `ada.key` for `ada.crt`. */
   readonly key?: string;
 }
 
-/** What every call takes. */
+/** Options that every call accepts. */
 export interface CallOptions {
-  /** How long the call may take, tries and reconnects included, in milliseconds. */
+  /** The timeout in milliseconds, including retries and reconnects. */
   readonly timeoutMs?: number | undefined;
-  /** Ends the call early: with the reason of the signal, or as unknown where a write was sent already. */
+  /** Aborts the call. It rejects with the signal's reason, or with an unknown outcome if a write was already sent. */
   readonly signal?: AbortSignal | undefined;
 }
 
 export interface ReadOptions extends CallOptions {
   /** Default: `linearizable`. */
   readonly consistency?: Consistency | undefined;
-  /** Reads what was there at this revision of the store; what is compacted is refused (`COMPACTED`). Default: the newest. */
+  /** Reads at this revision, or rejects with `COMPACTED` if it is compacted. Default: the current revision. */
   readonly revision?: number | undefined;
 }
 
-/** When a write may take effect. */
+/** The precondition of a write. */
 export type Condition =
   /** Only if the key does not exist. */
   | { readonly ifAbsent: true; readonly ifRevision?: never }
   /** Only if the latest put of the key was at this revision (the `modRevision` of a `KeyValue`). */
   | { readonly ifRevision: number; readonly ifAbsent?: never };
 
-/** The lease that a put attaches its key to: the key is deleted when the lease ends. Without it the key has no lease, whichever it had before. */
+/**
+ * Lease options of a put. The key is deleted when its lease ends. A put without either option detaches the key from its
+ * previous lease.
+ */
 export interface Hanging {
-  /** A lease that exists, else the call rejects with `LEASE_NOT_FOUND`. */
+  /** The id of an existing lease. The call rejects with `LEASE_NOT_FOUND` if the lease does not exist. */
   readonly lease?: number | undefined;
-  /** Instead: a lease of its own, granted with it for so long, in milliseconds; it ends when the key is deleted or put again. */
+  /**
+   * Instead of `lease`: grants a lease for this key alone, with this TTL in milliseconds. The lease also ends when the
+   * key is deleted or put again.
+   */
   readonly ttlMs?: number | undefined;
 }
 
 /** A write that took effect. */
 export interface Written {
   readonly ok: true;
-  /** The revision of the store right after it; of a put also the `modRevision` of its key. */
+  /** The store's revision after the write. For a put, this is also the key's `modRevision`. */
   readonly revision: number;
-  /** Of a put with `ttlMs`: the lease that was granted. */
+  /** For a put with `ttlMs`: the lease that was granted. */
   readonly lease?: number;
 }
 
-/** A delete that took effect, if only by finding nothing. */
+/** A successful delete, even if no key matched. */
 export interface Deleted extends Written {
-  /** How many keys are gone. */
+  /** The number of deleted keys. */
   readonly deleted: number;
 }
 
@@ -81,23 +90,23 @@ export interface Deleted extends Written {
 export interface ConditionFailed {
   readonly ok: false;
   readonly revision: number;
-  /** What the condition would have to name: the revision of the latest put of the key; 0 where the key does not exist. */
+  /** The key's current mod revision, or 0 if the key does not exist. */
   readonly modRevision: number;
 }
 
 export interface RangeOptions extends ReadOptions {
-  /** The most items in one page. Default: as many as a node puts into an answer of 8 MiB. */
+  /** The maximum number of items in a page. Default: as many as fit in an 8 MiB response. */
   readonly limit?: number | undefined;
-  /** Leaves the values out: they come back empty. */
+  /** Returns empty values. */
   readonly keysOnly?: boolean | undefined;
 }
 
 export interface HistoryOptions extends CallOptions {
   /** Default: `linearizable`. */
   readonly consistency?: Consistency | undefined;
-  /** Only versions from before this revision: where the page before ended. Default: from the newest on. */
+  /** Only versions older than this revision; pass the previous page's `below`. Default: start at the newest. */
   readonly below?: number | undefined;
-  /** The most versions in one page. Default: as many as a node puts into an answer of 8 MiB. */
+  /** The maximum number of versions in a page. Default: as many as fit in an 8 MiB response. */
   readonly limit?: number | undefined;
 }
 
@@ -105,20 +114,20 @@ export interface HistoryOptions extends CallOptions {
 export type WatchSelection = { readonly key: Bytes } | (Selection & { readonly key?: undefined });
 
 export interface WatchOptions {
-  /** The first revision whose changes are wanted. Default: what comes after the call. */
+  /** The start revision, inclusive. Default: only changes after the call. */
   readonly from?: number | undefined;
-  /** Instead of `from`: first what is there, as puts of one revision, then every change after it. */
+  /** Instead of `from`: first the existing keys, as puts of one revision, then every change after it. */
   readonly initial?: boolean | undefined;
-  /** Whether each change comes with what the key was before. */
+  /** Includes the key's previous version in each event. */
   readonly previous?: boolean | undefined;
   /** Only puts, or only deletes. */
   readonly only?: "put" | "delete" | undefined;
-  /** Also says, with no events, up to which revision nothing else has happened: so that `from` can follow while all is quiet. */
+  /** Also yields progress notifications: revisions without events, from which an idle watch can be resumed. */
   readonly progress?: boolean | undefined;
   readonly signal?: AbortSignal | undefined;
 }
 
-/** Sends operations to a cluster: a client, as leases and locks see it. */
+/** The part of a client that leases and locks use to send operations. */
 export interface OperationRunner {
   /** Rejects as all calls of a client do. */
   run<T>(operation: Operation<T>, options?: CallOptions): Promise<T>;

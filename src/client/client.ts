@@ -62,11 +62,11 @@ const timeoutMsDefault = 5000;
 const noKeys = { start: Uint8Array.of(0), end: Uint8Array.of(0) };
 
 /**
- * A connection to a cluster. Calls may be made in any number at any time: all those of one tick travel together. Calls
- * that are in flight together take effect in any order; a call that is made after another has ended takes effect after it.
+ * A connection to a cluster. Any number of calls may be in flight, and calls made in the same tick are batched.
+ * Concurrent calls take effect in any order. A call made after another has completed takes effect after it.
  */
 export class Client {
-  /** Leases: times after which the keys that are attached to them are deleted. */
+  /** Grants, renews and revokes leases. */
   readonly lease: ClientLeases;
   private readonly timeoutMs: number;
   private readonly clock: ClientClock;
@@ -115,14 +115,14 @@ export class Client {
     return { ok: true, revision: result.revision, ...granted };
   }
 
-  /** Reads a key; null where it does not exist. */
+  /** Reads a key. Returns null if the key does not exist. */
   async get(key: Bytes, options: ReadOptions = {}): Promise<KeyValue | null> {
     checkFields(options, shapes.read, "get options");
     const { consistency = "linearizable", revision } = options;
     return this.run(getOperation(bytesOf(key), { consistency, revision: checkedRevision(revision) }), options);
   }
 
-  /** Deletes a key; where there is none, nothing changes and `deleted` is 0. */
+  /** Deletes a key. If the key does not exist, nothing changes and `deleted` is 0. */
   delete(key: Bytes, options?: CallOptions): Promise<Deleted>;
   delete(key: Bytes, options: CallOptions & { readonly ifRevision: number }): Promise<Deleted | ConditionFailed>;
   async delete(
@@ -141,13 +141,13 @@ export class Client {
     return deletion(await this.run(deleteRangeOperation(rangeToDelete(selection)), options));
   }
 
-  /** Does `then` if everything under `if` holds, else `else`: at once, in one revision. */
+  /** Runs `then` if all conditions in `if` hold, otherwise `else`, atomically and in one revision. */
   async txn(txn: Txn, options: CallOptions = {}): Promise<TxnOutcome> {
     checkFields(options, shapes.call, "txn options");
     return this.run(txnOperation(txn), options);
   }
 
-  /** Reads one page of the versions of a key that the store still has, the newest first. */
+  /** Reads one page of a key's retained versions, newest first. */
   async history(key: Bytes, options: HistoryOptions = {}): Promise<HistoryPage> {
     checkFields(options, shapes.history, "history options");
     const { consistency = "linearizable", limit } = options;
@@ -155,7 +155,7 @@ export class Client {
     return this.run(historyOperation(query, consistency), options);
   }
 
-  /** Reads one page of a range, in the order of the bytes of its keys. */
+  /** Reads one page of a range, with keys in byte order. */
   async range(selection: Selection, options: RangeOptions = {}): Promise<RangePage> {
     checkFields(options, shapes.read, "range options");
     const { keysOnly = false, consistency = "linearizable" } = options;
@@ -164,7 +164,7 @@ export class Client {
     return this.run(rangeOperation({ ...rangeOf(selection), limit, keysOnly, revision }, consistency), options);
   }
 
-  /** All items of a range as they were at one revision, read page by page. `timeoutMs` holds for each page. */
+  /** All items of a range as they were at one revision, read page by page. `timeoutMs` applies to each page. */
   async *scan(selection: Selection, options: RangeOptions = {}): AsyncGenerator<KeyValue, void, void> {
     checkFields(options, shapes.read, "scan options");
     const { end } = rangeOf(selection);
@@ -178,10 +178,10 @@ export class Client {
   }
 
   /**
-   * The changes of a key or a range, revision by revision, each exactly once and in order: from `from` on, else from what
-   * comes after this call, with `initial` after all present keys. It continues over lost connections and changes of leaders.
-   * Ends with the reason of `signal`, with COMPACTED where changes were compacted, with FUTURE_REVISION where the store never
-   * reached `from`, and by leaving the loop.
+   * Yields the changes of a key or a range by revision, exactly once and in order. The watch starts at `from`, or else
+   * after this call; with `initial`, the existing keys come first. It resumes after lost connections and leader
+   * changes. Throws the reason of `signal`, COMPACTED if needed changes were compacted, or FUTURE_REVISION if the store
+   * never reached `from`. Leaving the loop cancels the watch.
    */
   watch(selection: WatchSelection, options: WatchOptions = {}): AsyncGenerator<WatchedRevision, void, void> {
     checkFields(options, shapes.watch, "watch options");
@@ -208,8 +208,8 @@ export class Client {
   }
 
   /**
-   * Waits for the lock `name`, in the order of arrival, and keeps it until it is released or lost: see {@link Lock},
-   * and docs/guides/locks.md for what is promised. Rejects with WAIT_TIMEOUT when `timeoutMs` is over.
+   * Acquires the lock `name` in arrival order, and holds it until it is released or lost. See {@link Lock}, and
+   * docs/guides/locks.md for the guarantees. Rejects with WAIT_TIMEOUT if `timeoutMs` expires.
    */
   async lock(name: string, options: LockOptions = {}): Promise<Lock> {
     checkFields(options, shapes.lock, "lock options");
@@ -257,12 +257,12 @@ export class Client {
     );
   }
 
-  /** The revision of the store, as new as every write that was acknowledged before. */
+  /** Returns the store's current revision, by a linearizable read. */
   async revision({ timeoutMs, signal }: CallOptions = {}): Promise<number> {
     return (await this.range(noKeys, { timeoutMs, signal, limit: 1, keysOnly: true })).revision;
   }
 
-  /** Ends the connection and every call that is in flight. */
+  /** Closes the connection and rejects every call in flight. */
   close(): void {
     this.closing.abort(new NotAppliedError("STOPPING", "Cannot watch: the client was closed"));
     this.pipeline.close();

@@ -1,28 +1,28 @@
 /**
- * How a call of the client library can fail, as classes: what did not take effect, and what may have. A write
- * whose condition does not hold is no error: it returns a value that says so.
+ * The client library's error classes, which tell calls that had no effect from calls that may have had one. A failed
+ * write condition is a return value, not an error.
  */
 import { ProaError } from "../lib/errors.ts";
 
-/** It had no effect and will have none: it may be tried again, unless `code` says that it is wrong in itself. */
+/** The call had no effect and never will. It is safe to retry, unless `code` shows that the call is invalid. */
 export class NotAppliedError extends ProaError {
   override readonly name = "NotAppliedError";
 }
 
 /**
- * A write was sent, and no answer came in time: it may have taken effect, or still take effect, or never. Its code is
- * REQUEST_EXPIRED where it was sent again so late that the store has forgotten whether it had.
+ * A write was sent, but no response arrived in time. The write may have been applied, and may still be applied later.
+ * The code is REQUEST_EXPIRED if a retry came so late that the store no longer remembers the request id.
  */
 export class UnknownOutcomeError extends ProaError {
   override readonly name = "UnknownOutcomeError";
 }
 
-/** The error for a call that is wrong in itself. `message` has the form "Cannot <do>: <reason>". */
+/** The error for an invalid call. `message` has the form "Cannot <do>: <reason>". */
 export function invalidCall(message: string): NotAppliedError {
   return new NotAppliedError("INVALID_REQUEST", message);
 }
 
-/** `error` as one of the two; `cause` is kept. */
+/** Converts `error` to one of the two classes, keeping `cause`. */
 export function outcomeError(error: ProaError): NotAppliedError | UnknownOutcomeError {
   const { code, message, hint, applied, tried, revision, cause } = error;
   const detail = {

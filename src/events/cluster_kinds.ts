@@ -23,7 +23,7 @@ export const memberKinds = {
     about: "the configuration binds each voter to its data directory",
     facts: { index: integer("the index of the configuration entry"), nodes: integers("all nodes that are bound now") },
     text: ({ index, nodes }) =>
-      `notes at ${String(index)} on which data directories ${nodesText(nodes)} keep${nodes.length === 1 ? "s its" : " their"} votes`,
+      `registers the data ${nodes.length === 1 ? "directory" : "directories"} of ${nodesText(nodes)} at ${String(index)}`,
   }),
   removed: kind({
     about: "a node learns that it was removed from the cluster",

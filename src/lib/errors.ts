@@ -3,7 +3,7 @@
  * Expected outcomes inside the node are values, never these; bugs are assertions.
  */
 
-/** Bytes that are not what they claim to be: from the network they are dropped and counted, from our own disk they are fatal. */
+/** Corrupt data. Corrupt network messages are dropped and counted; corruption on the node's own disk is fatal. */
 export class CorruptError extends Error {
   override readonly name = "CorruptError";
 }
@@ -68,26 +68,29 @@ export const exitOfCode = {
 
 export type ErrorCode = keyof typeof exitOfCode;
 
-/** What an error tells beyond its message. */
+/** Additional fields of an error. */
 export interface ErrorDetail {
   /** The next thing to do, naming a command where there is one. */
   readonly hint?: string;
   /** Default: "unknown" for OUTCOME_UNKNOWN, else "no". */
   readonly applied?: Applied;
-  /** What was attempted, one line each: endpoints with what they answered. */
+  /** The endpoints that were tried, with the result of each. */
   readonly tried?: readonly string[];
-  /** The current revision of the key, where a precondition failed; the nearest that can be read, where that one cannot be. */
+  /**
+   * After a failed precondition, the key's current revision. After a read of an unavailable revision, the nearest
+   * readable one.
+   */
   readonly revision?: number;
-  /** With which the same request can be sent again, so that it takes effect at most once. */
+  /** The id under which the request can be retried, so that it is applied at most once. */
   readonly requestId?: string;
-  /** Whether what is in the way may be gone in a moment, so that the same request is worth another try. */
+  /** Whether the failure is transient, so that a retry may succeed. */
   readonly passing?: boolean;
-  /** Whether the same call fails again whenever it is repeated, although its code has the exit status 3: then it is 2. */
+  /** Marks a permanent failure whose code normally has exit status 3. The exit status becomes 2. */
   readonly final?: boolean;
   readonly cause?: unknown;
 }
 
-/** An error with a code, for the user. `message` has the form "Cannot <do>: <reason>", without a full stop. */
+/** An error with a code, for the user. `message` says what failed and why, without a full stop. */
 export class ProaError extends Error {
   override readonly name: string = "ProaError";
   readonly code: ErrorCode;
@@ -118,12 +121,12 @@ export class ProaError extends Error {
   }
 }
 
-/** The error for a request that is wrong in itself: "Cannot <action>: <reason>". */
+/** The error for an invalid request: "Cannot <action>: <reason>". */
 export function invalidRequest(action: string, reason: string, hint?: string): ProaError {
   return new ProaError("INVALID_REQUEST", `Cannot ${action}: ${reason}`, hint === undefined ? {} : { hint });
 }
 
-/** {@link invalidRequest} for all that can be wrong with one action; `hint` shows a request that is right. */
+/** Binds {@link invalidRequest} to one action. `hint` shows a valid request. */
 export function invalidRequestTo(action: string, hint: string): (reason: string) => ProaError {
   return (reason) => invalidRequest(action, reason, hint);
 }

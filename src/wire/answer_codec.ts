@@ -249,5 +249,5 @@ function readStamps(reader: ByteReader): Omit<KeyState, "value"> {
 }
 
 function expectEnd(reader: ByteReader): void {
-  if (reader.remaining > 0) throw new CorruptError("bytes behind the end");
+  if (reader.remaining > 0) throw new CorruptError("unexpected trailing bytes");
 }

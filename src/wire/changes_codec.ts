@@ -91,7 +91,7 @@ export function decodeChangesBody(reader: ByteReader): ChangesQuery {
   const from = { revision: reader.u53(), skip: reader.u32() };
   const start = reader.bytes(reader.u16());
   const end = reader.bytes(reader.u16());
-  if (reader.remaining > 0) throw new CorruptError("bytes behind the end");
+  if (reader.remaining > 0) throw new CorruptError("unexpected trailing bytes");
   const previous = (flags & flagPrevious) !== 0;
   const extended = (flags & flagExtended) !== 0 && { extended: true };
   return {
@@ -171,7 +171,7 @@ export function readChangesAnswer(answer: Uint8Array): ChangesAnswer {
     const change = { key, state, previous: (flags & flagPrevious) === 0 ? null : readVersion(body) };
     changes.push((flags & flagAliases) === 0 ? change : { ...change, aliases: [readAlias(body), readAlias(body)] });
   }
-  if (body.remaining > 0) throw new CorruptError("bytes behind the end");
+  if (body.remaining > 0) throw new CorruptError("unexpected trailing bytes");
   return { revision, next, changes };
 }
 

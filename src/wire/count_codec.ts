@@ -46,7 +46,7 @@ export function decodeCountBody(reader: ByteReader): CountQuery {
   const revision = reader.u53() || null;
   const start = reader.bytes(reader.u16());
   const end = reader.bytes(reader.u16());
-  if (reader.remaining > 0) throw new CorruptError("bytes behind the end");
+  if (reader.remaining > 0) throw new CorruptError("unexpected trailing bytes");
   return { kind: "count", revision, start, end: end.length === 0 ? null : end };
 }
 

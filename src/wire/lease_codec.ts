@@ -105,7 +105,7 @@ function writeMoment(writer: ByteWriter, { id, renewal }: LeaseMoment): void {
 export function decodeLease(body: Uint8Array): LeaseCommand {
   const reader = new ByteReader(body);
   const command = readCommand(reader);
-  if (reader.remaining > 0) throw new CorruptError("bytes behind the end");
+  if (reader.remaining > 0) throw new CorruptError("unexpected trailing bytes");
   return command;
 }
 
@@ -166,7 +166,7 @@ export function grantedBody({ id, ttlMs }: GrantedLease): Uint8Array {
 export function readGranted({ body }: CommandResult): GrantedLease {
   const reader = new ByteReader(body ?? new Uint8Array(0));
   const granted = { id: reader.u53(), ttlMs: reader.u53() };
-  if (reader.remaining > 0) throw new CorruptError("bytes behind the end");
+  if (reader.remaining > 0) throw new CorruptError("unexpected trailing bytes");
   return granted;
 }
 

@@ -90,7 +90,7 @@ export function decodeLeaseBody(reader: ByteReader): LeaseQuery {
 
 export function decodeLeasesBody(reader: ByteReader): LeasesQuery {
   const query = { kind: "leases", after: reader.u53(), limit: readLimit(reader) } as const;
-  if (reader.remaining > 0) throw new CorruptError("bytes behind the end");
+  if (reader.remaining > 0) throw new CorruptError("unexpected trailing bytes");
   return query;
 }
 

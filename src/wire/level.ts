@@ -40,7 +40,7 @@ export function writeLevel(writer: ByteWriter, level: number): void {
 export function decodeLevel(body: Uint8Array): number {
   const reader = new ByteReader(body);
   const level = reader.u53();
-  if (reader.remaining > 0) throw new CorruptError("bytes behind the end");
+  if (reader.remaining > 0) throw new CorruptError("unexpected trailing bytes");
   if (level > levelKnown) throw new CorruptError(`level ${level}, but this proa supports only ${levelKnown}`);
   return level;
 }

@@ -86,7 +86,7 @@ function membershipProblem(membership: Membership): string | null {
   const serverIds = servers.map((server) => server.id);
   const boundIds = directories.map((binding) => binding.id);
   if (![...listsOf(membership), serverIds, boundIds].every(isAscending)) return "its ids do not ascend from 1";
-  if (voters.length === 0) return "nobody votes";
+  if (voters.length === 0) return "there are no voters";
   const deciding = new Set([...voters, ...outgoing]);
   const members = new Set([...deciding, ...learners]);
   if (members.size > membersMax) return `more than ${membersMax} members`;

@@ -190,7 +190,7 @@ export function writeAliasesQuery(writer: ByteWriter, ids: readonly number[]): v
 
 /** Reads exactly one query; its bytes are views. Throws {@link CorruptError}. Limits are not checked. */
 export function decodeQuery(query: Uint8Array): Query {
-  if (queryEnd(query, 0) !== query.length) throw new CorruptError("bytes behind the end");
+  if (queryEnd(query, 0) !== query.length) throw new CorruptError("unexpected trailing bytes");
   const body = query.subarray(queryHeaderBytes);
   const kind = query[0];
   if (kind === kindGet) return { kind: "get", key: body, revision: null };
@@ -232,7 +232,7 @@ function decodeRange(reader: ByteReader): RangeQuery {
   const limit = reader.u32();
   const start = reader.bytes(reader.u16());
   const end = reader.bytes(reader.u16());
-  if (reader.remaining > 0) throw new CorruptError("bytes behind the end");
+  if (reader.remaining > 0) throw new CorruptError("unexpected trailing bytes");
   return {
     kind: "range",
     revision,

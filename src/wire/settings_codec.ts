@@ -106,7 +106,7 @@ export function decodeCompact(body: Uint8Array): number {
   const reader = new ByteReader(body);
   const revision = reader.u53();
   if (retainsChanges(body)) reader.skip(1);
-  if (reader.remaining > 0) throw new CorruptError("bytes behind the end");
+  if (reader.remaining > 0) throw new CorruptError("unexpected trailing bytes");
   return revision;
 }
 

@@ -137,7 +137,7 @@ function readComparison(reader: ByteReader): Comparison {
   const key = reader.bytes(reader.u16());
   const range = (first & flagRange) === 0 ? {} : { end: endOf(reader.bytes(reader.u16())) };
   const length = reader.u32();
-  if (target !== "value" && length !== 8) throw new CorruptError("a comparison with something that is no number");
+  if (target !== "value" && length !== 8) throw new CorruptError("a comparison with a non-numeric operand");
   return { key, ...range, target, relation, operand: target === "value" ? reader.bytes(length) : reader.u53() };
 }
 
@@ -155,7 +155,7 @@ function checkOperation(operation: CommandCursor): void {
   if (kind === "query") {
     const query = decodeQuery(operation.body());
     const isAllowed = (query.kind === "get" || query.kind === "range") && query.revision === null;
-    if (!isAllowed) throw new CorruptError("a query that a transaction does not know");
+    if (!isAllowed) throw new CorruptError("a query that is not allowed in a transaction");
   } else if (kind !== "put" && kind !== "delete" && kind !== "deleteRange") {
     throw new CorruptError(`a "${kind}" inside a transaction`);
   }
@@ -232,7 +232,7 @@ export function readTxnResult(body: Uint8Array): TxnResult {
   const branch = reader.u8();
   if (branch > 1) throw new CorruptError("a branch that is neither then nor else");
   const operations = Array.from({ length: readCount(reader) }, () => readOperationResult(reader));
-  if (reader.remaining > 0) throw new CorruptError("bytes behind the end");
+  if (reader.remaining > 0) throw new CorruptError("unexpected trailing bytes");
   return { succeeded: branch === 1, operations };
 }
 
@@ -253,6 +253,6 @@ function readOperationResult(reader: ByteReader): TxnOperationResult {
     case resultKinds.omitted:
       return { kind: "omitted" };
     default:
-      throw new CorruptError(`kind ${kind} of a result, which is not known`);
+      throw new CorruptError(`unknown kind ${kind} of a result`);
   }
 }

@@ -37,7 +37,7 @@ describe("the level of a cluster", () => {
       const refused = await errorOf(await post(leader.url, 1));
       expect(refused).toMatchObject({ code: "UPGRADE_NEEDED", applied: "no" });
       expect(refused["message"]).toBe(
-        `Cannot go on: node ${id} (0.1.0) runs an older build, which could not read the log from then on`,
+        `Cannot continue: node ${id} (0.1.0) runs an older build, which could not read the log from then on`,
       );
       const follower = cluster.nodes.find((node) => node !== leader && node.id !== id);
       const compare = [{ prefix: "k", exists: false }];

@@ -18,7 +18,7 @@ function recordOf(...puts: readonly (readonly [outcome: ProbedPut["outcome"], to
 test("nothing failed: no window", () => {
   const summary = recordOf(["ok", 2], ["ok", 4]).summary();
   expect(summary).toMatchObject({ puts: 2, ok: 2, max_us: 4000, windows: [] });
-  expect(summaryText(summary)).toContain("served without a window");
+  expect(summaryText(summary)).toContain("no downtime");
   expect(summaryText(new ProbeRecord(1000).summary())).toBe("0 puts: 0 ok, 0 not applied, 0 unknown\n");
 });
 

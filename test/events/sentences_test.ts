@@ -29,7 +29,7 @@ const sentences: Readonly<Record<string, string>> = {
   "snapshot-sent": "sends node 3 a snapshot up to entry 41 (12.3 kB): the missing entries are compacted",
   "snapshot-installed": "installs the leader's snapshot up to entry 41 (812 bytes) in place of its own log",
   "members-changed": "adopts the configuration at 44: voters 1, 2 and 3; learners 4",
-  "voters-bound": "notes at 2 on which data directories nodes 1 and 2 keep their votes",
+  "voters-bound": "registers the data directories of nodes 1 and 2 at 2",
   removed: "was removed from the cluster",
   "peer-lost": "has heard nothing from node 3 for 406 ms",
   "peer-back": "hears from node 3 again, after 61.0 s",

@@ -143,7 +143,7 @@ describe("install.sh installs", () => {
 
   testScene("the version that is asked for, where there are several", async (scene) => {
     scene.publish({ "proa-1.3.0-rc.1-linux-x64.gz": fakeProa("1.3.0-rc.1") });
-    expectRefusal(await scene.install(), 1, `Cannot choose: ${scene.release} has several versions`);
+    expectRefusal(await scene.install(), 1, `Cannot choose a version: ${scene.release} has several versions`);
     const finished = await scene.install("--version", "v1.3.0-rc.1");
     expect(finished.stdout).toContain("installed proa 1.3.0-rc.1 as");
     expectRefusal(
@@ -274,7 +274,7 @@ describe("install.sh refuses and changes nothing when", () => {
     const other = ["--from", join(scene.release, "proa-other"), "--dir", scene.dir];
     expectRefusal(await scene.installer(other), 1, "Cannot install proa-other: SHA256SUMS of");
     fs.rmSync(join(scene.release, "SHA256SUMS"));
-    expectRefusal(await scene.install(), 1, "Cannot verify anything from");
+    expectRefusal(await scene.install(), 1, "Cannot verify the release from");
   });
 
   testUntouched("the program does not run on this machine", async (scene) => {
@@ -387,7 +387,7 @@ describe("install.sh downloads", () => {
         expect(missing.stderr).toContain(`error: Cannot download ${base}/proa-1.2.0-linux-x64.gz`);
         expect(missing.status).toBe(1);
         fs.rmSync(join(scene.release, "SHA256SUMS"));
-        expect((await installFrom(base)).stderr).toContain("error: Cannot verify anything from");
+        expect((await installFrom(base)).stderr).toContain("error: Cannot verify the release from");
         expect(scene.written()).toEqual(["proa"]);
       } finally {
         server.closeAllConnections();
@@ -400,7 +400,7 @@ describe("install.sh downloads", () => {
     const PATH = barePath(scene, ["busybox"]);
     fs.symlinkSync("busybox", join(PATH.split(":")[1] ?? "", "wget"));
     const finished = await scene.installer(["--from", "https://127.0.0.1:1/", "--dir", scene.dir], { PATH });
-    expectRefusal(finished, 1, "Cannot download: wget checks no certificate here");
+    expectRefusal(finished, 1, "Cannot download: this wget may not verify certificates");
     expect(scene.written()).toEqual([]);
   });
 
@@ -427,7 +427,7 @@ describe("install.sh downloads", () => {
           const from = ["--from", base, "--dir", scene.dir];
           const refused = await scene.installer(from, env);
           expect([refused.status, asked, scene.written()]).toEqual([1, 0, []]);
-          expect(refused.stderr).toContain("error: Cannot verify anything from");
+          expect(refused.stderr).toContain("error: Cannot verify the release from");
           if (program === "wget") return; // may have no variable that names a certificate to trust
           const trusted = await scene.installer(from, { ...env, CURL_CA_BUNDLE: join(scene.home, "cert.pem") });
           expect(trusted.stdout).toContain("installed proa 1.2.0 as");
@@ -452,7 +452,7 @@ describe("install.sh downloads", () => {
     const local = ["--from", scene.release, "--dir", scene.dir];
     expectRefusal(await scene.installer(local, env), 1, "Cannot verify");
     const remote = ["--from", "https://127.0.0.1:1/", "--dir", scene.dir];
-    expectRefusal(await scene.installer(remote, env), 1, "Cannot download: there is neither curl nor wget");
+    expectRefusal(await scene.installer(remote, env), 1, "Cannot download: neither curl nor wget is installed");
     expect(scene.written()).toEqual([]);
   });
 });

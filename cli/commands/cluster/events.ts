@@ -69,7 +69,7 @@ function kindsOrError(name: string): readonly EventKind[] {
   const named = kindsNamed(name);
   if (named.length > 0) return named;
   const suggestion = nearest(name, kindNames);
-  const advice = suggestion === null ? `there are ${kindNames.join(", ")}` : `did you mean ${suggestion}?`;
+  const advice = suggestion === null ? `the kinds are ${kindNames.join(", ")}` : `did you mean ${suggestion}?`;
   throw usageError("cluster events", `unknown event kind ${JSON.stringify(name)}; ${advice}`);
 }
 

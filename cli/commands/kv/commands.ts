@@ -106,7 +106,7 @@ const incr = command({
   },
   examples: [
     { command: "proa kv incr visits", does: "1 the first time, then 2" },
-    { command: "proa kv incr stock --by -3", does: "three less" },
+    { command: "proa kv incr stock --by -3", does: "subtract three" },
     { command: "id=$(proa kv incr next-id)", does: "a number that no other client gets" },
   ],
   run: async ({ args, options }, context) => (await import("./incr.ts")).incr({ ...args, ...options }, context),

@@ -117,7 +117,7 @@ async function runOne(experiment: Experiment, { lab, request, context }: Room): 
     await lab.settle();
     lab.end();
     if (outcome.isDisturbed && tries < triesMax) {
-      tell(`\n  once more: ${outcome.verdict}\n`);
+      tell(`\n  retrying: ${outcome.verdict}\n`);
       continue;
     }
     const { passed, verdict } = outcome;

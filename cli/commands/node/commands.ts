@@ -76,7 +76,7 @@ const stop = command({
   },
   timeLimit: "step",
   examples: [
-    { command: "proa node stop --data ./n1", does: "in order" },
+    { command: "proa node stop --data ./n1", does: "a graceful shutdown" },
     { command: "proa node stop --data ./n1 --force", does: "for an unresponsive node" },
   ],
   run: async ({ options }, context) => (await import("./verbs.ts")).stopNodeOf(options, context),

@@ -117,6 +117,6 @@ export function summaryText({ puts, ok, not_applied, unknown, p50_us, p99_us, ma
     const why = window.reason === null ? "slow" : `${failed} failed: ${window.reason}`;
     return `without service for ${window.ms} ms from ${window.from} ${window.to === null ? "on" : `to ${window.to}`} (${why})\n`;
   });
-  const served = ok > 0 && lines.length === 0 ? "served without a window\n" : "";
+  const served = ok > 0 && lines.length === 0 ? "no downtime\n" : "";
   return `${counts}${times}\n${served}${lines.join("")}`;
 }

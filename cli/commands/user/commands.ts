@@ -49,7 +49,7 @@ const revoke = command({
   description: "Also cancels the user's watches on keys that the user can no longer read.",
   args: { name, role },
   options: {},
-  examples: [{ command: "proa user revoke ada app", does: "at once" }],
+  examples: [{ command: "proa user revoke ada app", does: "takes effect immediately" }],
   run: async ({ args }, context) => (await import("./verbs.ts")).changeRoles("revoke", args, context),
 });
 

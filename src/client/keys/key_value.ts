@@ -1,8 +1,8 @@
-/** One key of the store as the client library hands it out, and what it takes for keys and values. */
+/** The client library's types for keys and values. */
 import { utf8Text } from "./key_text.ts";
 import { wrongType } from "../arguments.ts";
 
-/** Bytes, or text that stands for its UTF-8 form. Bytes must not change until the call that they were given to has ended. */
+/** Bytes, or a string that is encoded as UTF-8. Do not modify the bytes until the call has completed. */
 export type Bytes = string | Uint8Array;
 
 const utf8 = new TextEncoder();
@@ -16,7 +16,7 @@ export function bytesOf(bytes: Bytes, what = "key"): Uint8Array {
   throw wrongType(what, `a string or Uint8Array${advice}`, bytes);
 }
 
-/** What the store knows of a key besides its value. */
+/** The metadata of a key. */
 export interface KeyStamps {
   /** The revision at which the key was created. */
   readonly createRevision: number;
@@ -24,14 +24,14 @@ export interface KeyStamps {
   readonly modRevision: number;
   /** How many puts there were since the key was created: 1 for a new key. */
   readonly version: number;
-  /** The lease that the key hangs on; 0 for none. */
+  /** The id of the key's lease, or 0 if it has none. */
   readonly lease: number;
 }
 
 /** A key, its value and its revisions, as they were at one revision of the store. The bytes belong to the caller. */
 export class KeyValue implements KeyStamps {
   readonly key: Uint8Array;
-  /** Empty where a range was asked for keys only. */
+  /** Empty if the range was read with `keysOnly`. */
   readonly value: Uint8Array;
   readonly createRevision: number;
   readonly modRevision: number;
@@ -47,17 +47,17 @@ export class KeyValue implements KeyStamps {
     this.lease = stamps.lease;
   }
 
-  /** The key as text. Throws a `TypeError` where it is not UTF-8. */
+  /** The key as text. Throws a `TypeError` if it is not UTF-8. */
   get keyText(): string {
     return textOf("key", this.key);
   }
 
-  /** The value as text. Throws a `TypeError` where it is not UTF-8. */
+  /** The value as text. Throws a `TypeError` if it is not UTF-8. */
   get text(): string {
     return textOf("value", this.value);
   }
 
-  /** The value as JSON. Throws a `SyntaxError` where it is not. */
+  /** Parses the value as JSON. Throws a `SyntaxError` if it is invalid. */
   json(): unknown {
     return JSON.parse(this.text);
   }

@@ -1,4 +1,4 @@
-/** The commands and queries of the client library: what each sends, and what its answer holds. */
+/** Encodes the client library's commands and queries, and decodes their responses. */
 import type { ByteReader } from "../../lib/byte_reader.ts";
 import { successor } from "../../lib/key_order.ts";
 import {
@@ -63,7 +63,7 @@ export function deleteRangeOperation(range: KeyRange): Operation<CommandResult> 
   });
 }
 
-/** `revision` null: the key as it is. */
+/** A null `revision` reads the current value. */
 export function getOperation(
   key: Uint8Array,
   { consistency, revision }: { readonly consistency: Consistency; readonly revision: number | null },
@@ -89,7 +89,7 @@ export interface RangePage {
   /** The revision of the store at which it was read. */
   readonly revision: number;
   readonly items: readonly KeyValue[];
-  /** The start of the page that follows; null on the last one. */
+  /** The start key of the next page; null on the last page. */
   readonly next: Uint8Array | null;
 }
 
@@ -114,11 +114,11 @@ function readPage(reader: ByteReader): RangePage {
   return { revision, items: copies, next: more && last !== undefined ? successor(last.key) : null };
 }
 
-/** A key as it was from one revision on. */
+/** One version of a key. */
 export interface KeyVersion {
-  /** The revision that made it so. */
+  /** The revision of the put or delete. */
   readonly revision: number;
-  /** Null: it was deleted. */
+  /** Null if the key was deleted. */
   readonly item: KeyValue | null;
 }
 
@@ -126,11 +126,11 @@ export interface KeyVersion {
 export interface HistoryPage {
   /** The revision of the store at which it was read. */
   readonly revision: number;
-  /** What was before this revision is compacted. */
+  /** The history before this revision is compacted. */
   readonly compactedRevision: number;
   /** The newest first. */
   readonly versions: readonly KeyVersion[];
-  /** What the page that follows must be below; null on the last one. */
+  /** The `below` option for the next page; null on the last page. */
   readonly below: number | null;
 }
 

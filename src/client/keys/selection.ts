@@ -1,4 +1,4 @@
-/** Which keys a call of the client library means. */
+/** Key ranges in calls of the client library. */
 import { prefixEnd, successor } from "../../lib/key_order.ts";
 import type { KeyRange } from "../../wire/mod.ts";
 import { bytesOf } from "./key_value.ts";
@@ -6,7 +6,7 @@ import type { Bytes } from "./key_value.ts";
 import { checkFields } from "../arguments.ts";
 import { invalidCall } from "../outcomes.ts";
 
-/** Those with a prefix, or those with `start` ≤ key < `end`; `{}` is every key. */
+/** The keys with a prefix, or the keys with `start` ≤ key < `end`; `{}` is every key. */
 export type Selection =
   | { readonly prefix: Bytes; readonly start?: undefined; readonly end?: undefined }
   | { readonly start?: Bytes; readonly end?: Bytes; readonly prefix?: undefined };

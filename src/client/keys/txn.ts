@@ -33,13 +33,13 @@ type Compared =
   | { readonly lease: number; readonly is?: CompareRelation };
 
 /**
- * What must hold of a key; or of every key of a range, where one without keys is as a key that does not exist. The first
- * transaction with a range rejects with `UPGRADE_NEEDED` while a node runs a build that does not know it.
+ * A condition on a key, or on every key of a range. An empty range compares like a missing key. The first transaction
+ * with a range condition rejects with `UPGRADE_NEEDED` if any node runs a version without that feature.
  */
 export type TxnCondition = ({ readonly key: Bytes } | { readonly every: Selection }) & Compared;
 
 export type TxnStep =
-  /** Where `lease` does not exist, the whole transaction rejects with `LEASE_NOT_FOUND`, and changes nothing. */
+  /** If `lease` does not exist, the whole transaction rejects with `LEASE_NOT_FOUND`, and changes nothing. */
   | { readonly put: Bytes; readonly value: Bytes; readonly lease?: number | undefined }
   | { readonly get: Bytes }
   | { readonly delete: Bytes }
@@ -47,31 +47,34 @@ export type TxnStep =
   | { readonly range: Selection };
 
 export interface Txn {
-  /** All must hold, else the other branch is done. `is` is the relation of what the key has to what is given. Default: `=`. */
+  /**
+   * If any condition fails, the `else` branch runs. `is` compares the key's field (left) with the operand (right), and
+   * defaults to `=`.
+   */
   readonly if?: readonly TxnCondition[];
   readonly then?: readonly TxnStep[];
   readonly else?: readonly TxnStep[];
 }
 
-/** What came of one step. */
+/** The result of one step. */
 export type TxnStepResult =
   | { readonly kind: "put"; readonly modRevision: number }
   | { readonly kind: "delete"; readonly deleted: number }
   | { readonly kind: "get"; readonly item: KeyValue | null }
   | { readonly kind: "range"; readonly page: RangePage }
-  /** All answers together were too large for one: read the keys by themselves. */
+  /** The response exceeded the size limit: read the keys separately. */
   | { readonly kind: "omitted" };
 
 export interface TxnOutcome {
-  /** Whether everything under `if` held, so that `then` was done. */
+  /** Whether all conditions held, so that the `then` branch ran. */
   readonly succeeded: boolean;
-  /** The revision of the store right after it. */
+  /** The store's revision after the transaction. */
   readonly revision: number;
-  /** One for each step of the branch that was done. */
+  /** One result for each step of the branch that ran. */
   readonly results: readonly TxnStepResult[];
 }
 
-/** Throws a {@link NotAppliedError} for what no node would take. */
+/** Throws a {@link NotAppliedError} if the transaction is invalid. */
 export function txnOperation(txn: Txn): Operation<TxnOutcome> {
   checkFields(txn, { if: "array", then: "array", else: "array" }, "transaction");
   const branches = { then: (txn.then ?? []).map(stepOf), else: (txn.else ?? []).map(stepOf) };

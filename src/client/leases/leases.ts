@@ -1,4 +1,4 @@
-/** Leases of the client library: times after which their keys are deleted, renewed for as long as this program keeps them. */
+/** The client library's lease API, with automatic renewal. */
 import { ProaError } from "../../lib/errors.ts";
 import { successor } from "../../lib/key_order.ts";
 import { leasesPageMax } from "../../wire/mod.ts";
@@ -22,27 +22,27 @@ import { checkFields, shapes } from "../arguments.ts";
 export interface GrantOptions extends CallOptions {
   /** How long the lease lasts unless it is renewed, in milliseconds: from 1000 to ten years. */
   readonly ttlMs: number;
-  /** A chosen id; `LEASE_EXISTS` where a lease has it. Default: one that the store never chose before. */
+  /** An explicit id; the call rejects with `LEASE_EXISTS` if it is in use. Default: a new id chosen by the store. */
   readonly id?: number | undefined;
 }
 
-/** What the leader knows of a lease. */
+/** The leader's view of a lease. */
 export type Lease = Omit<LeaseView, "granted">;
 
 export interface LeasePage {
   readonly lease: Lease;
-  /** In the order of their bytes. */
+  /** In byte order. */
   readonly keys: readonly Uint8Array[];
-  /** The start of the page that follows; null on the last one. */
+  /** The start key of the next page; null on the last page. */
   readonly next: Uint8Array | null;
 }
 
 export interface LeasesPage {
   /** How many leases there are. */
   readonly count: number;
-  /** In the order of their grants. */
+  /** Oldest first. */
   readonly leases: readonly Lease[];
-  /** The `after` of the page that follows; null on the last one. */
+  /** The `after` option for the next page; null on the last page. */
   readonly next: number | null;
 }
 
@@ -58,30 +58,30 @@ interface LeasePorts {
   readonly closing: AbortSignal;
 }
 
-/** What {@link Client.lease} offers. */
+/** The methods of {@link Client.lease}. */
 export class ClientLeases {
   constructor(private readonly ports: LeasePorts) {}
 
-  /** Grants a lease; put keys on it with the `lease` of {@link Client.put}. */
+  /** Grants a lease. Attach keys with the `lease` option of {@link Client.put}. */
   async grant(options: GrantOptions): Promise<GrantedLease> {
     checkFields(options, shapes.grant, "grant options");
     const { ttlMs, id } = options;
     return this.ports.client.run(grantOperation(ttlMs, id === undefined ? 0 : checkedId(id)), options);
   }
 
-  /** Begins its time anew, once. Rejects with `LEASE_NOT_FOUND` where there is none. */
+  /** Resets the lease's TTL once. Rejects with `LEASE_NOT_FOUND` if the lease does not exist. */
   async renew(id: number, options: CallOptions = {}): Promise<GrantedLease> {
     return this.ports.client.run(renewOperation(checkedId(id)), options);
   }
 
-  /** Ends it, and deletes its keys in one revision. Rejects with `LEASE_NOT_FOUND` where there is none. */
+  /** Revokes the lease and deletes its keys in one revision. Rejects with `LEASE_NOT_FOUND` if it does not exist. */
   async revoke(id: number, options: CallOptions = {}): Promise<Deleted> {
     checkFields(options, shapes.call, "revoke options");
     const { revision, changed } = await this.ports.client.run(revokeOperation(checkedId(id)), options);
     return { ok: true, revision, deleted: changed };
   }
 
-  /** How much time is left to a lease, and a page of its keys; null where there is none. */
+  /** Returns the lease's remaining TTL and a page of its keys, or null if the lease does not exist. */
   async timeToLive(
     id: number,
     options: CallOptions & { readonly start?: Bytes | undefined; readonly limit?: number | undefined } = {},
@@ -107,8 +107,9 @@ export class ClientLeases {
   }
 
   /**
-   * Renews a lease now, and from then on by itself, until {@link KeptLease.stop} is called, `signal` is aborted or the client
-   * is closed. Rejects with `LEASE_NOT_FOUND` where there is none. `timeoutMs` is for the first renewal.
+   * Renews a lease now and then automatically, until {@link KeptLease.stop} is called, `signal` is aborted or the
+   * client is closed. Rejects with `LEASE_NOT_FOUND` if the lease does not exist. `timeoutMs` applies to the first
+   * renewal.
    */
   async keepAlive(id: number, options: KeepAliveCallOptions = {}): Promise<KeptLease> {
     checkFields(options, shapes.keepAlive, "keepAlive options");
@@ -126,7 +127,7 @@ export class ClientLeases {
   }
 }
 
-/** A lease that is renewed by itself. */
+/** A lease that is renewed automatically. */
 export class KeptLease {
   readonly id: number;
   readonly ttlMs: number;
@@ -161,17 +162,17 @@ export class KeptLease {
     onRenewed?.(granted);
   }
 
-  /** Aborted, with the reason (`LEASE_LOST`), once the lease has ended, or no renewal was confirmed for so long that it may soon end. */
+  /** Aborted with `LEASE_LOST` when the lease has ended, or is about to expire because no renewal was confirmed. */
   get lost(): AbortSignal {
     return this.loss.signal;
   }
 
-  /** Stops renewing it: it ends when its time is over. */
+  /** Stops renewing. The lease expires at the end of its TTL. */
   stop(): void {
     this.keeping.stop();
   }
 
-  /** Stops renewing it, and ends it at once with its keys; one that has already ended is no error. */
+  /** Stops renewing, revokes the lease and deletes its keys. Also succeeds if the lease has already ended. */
   async revoke(options: CallOptions = {}): Promise<void> {
     this.stop();
     try {

@@ -1,4 +1,4 @@
-/** Locks that are held on a lease. How they queue is in lock_queue.ts; what is promised, and what is not, in docs/guides/locks.md. */
+/** Lease-based locks. See lock_queue.ts for the queue, and docs/guides/locks.md for the guarantees. */
 import { percentEncode } from "../keys/key_text.ts";
 import { bytesOf } from "../keys/key_value.ts";
 import type { Bytes } from "../keys/key_value.ts";
@@ -10,11 +10,11 @@ import { WaitLimit } from "./wait_limit.ts";
 export interface LockOptions {
   /** How long the lock outlives a holder that vanishes, in milliseconds: at least 1000. Default: 15,000. */
   readonly ttlMs?: number | undefined;
-  /** How many may hold it at once; every client of the lock must name the same number. Default: 1. */
+  /** The maximum number of holders. All clients of the lock must use the same number. Default: 1. */
   readonly holders?: number | undefined;
-  /** How long to wait for it, in milliseconds. Default: as long as it takes, while the cluster answers. */
+  /** How long to wait for the lock, in milliseconds. Default: no limit, as long as the cluster responds. */
   readonly timeoutMs?: number | undefined;
-  /** Ends the waiting, with its reason. */
+  /** Aborts the wait, which rejects with the signal's reason. */
   readonly signal?: AbortSignal | undefined;
   /** The value of this client's key in the queue, for others to read. Default: empty. */
   readonly value?: Bytes | undefined;
@@ -43,22 +43,25 @@ export class Lock {
     this.place = place;
   }
 
-  /** Aborted, with the reason, once no renewal was confirmed for so long that another client may soon hold the lock: stop before {@link heldUntil}. */
+  /**
+   * Aborted when renewals have failed for so long that another client may soon acquire the lock. Stop the protected
+   * work before {@link heldUntil}.
+   */
   get lost(): AbortSignal {
     return this.place.lost;
   }
 
-  /** Until when no other client can hold it, in milliseconds on the clock of `performance.now()`. */
+  /** The time until which the lock is guaranteed to be held, in `performance.now()` milliseconds. */
   get heldUntil(): number {
     return this.place.validity.goneAt;
   }
 
-  /** Throws the reason (LOCK_LOST) if it is lost. Call it where timers may be late. */
+  /** Throws LOCK_LOST if the lock is lost. Use it when timers may have been delayed. */
   check(): void {
     this.place.check();
   }
 
-  /** Gives it to the next in the queue; may be called again. Rejects where the cluster does not answer: then the lock ends with its lease. */
+  /** Releases the lock. Idempotent. Rejects if the cluster does not respond; the lock then expires with its lease. */
   release(): Promise<void> {
     return this.place.leave();
   }

@@ -1,4 +1,4 @@
-/** Watching: asks for one portion of changes after another, from wherever a node answers; the place is kept here. */
+/** Client-side watches: fetches batches of changes from any reachable node, and tracks the position. */
 import { ByteWriter } from "../../lib/byte_writer.ts";
 import { CorruptError, ProaError } from "../../lib/errors.ts";
 import { readChangesAnswer, writeChanges } from "../../wire/mod.ts";
@@ -17,16 +17,19 @@ export type WatchEvent =
       readonly kind: "delete";
       readonly key: Uint8Array;
       readonly now: null;
-      /** What the key was before: null unless it was asked for, and where that is compacted. */
+      /** The key's previous version. Null without the `previous` option, or if that version is compacted. */
       readonly previous: KeyValue | null;
     };
 
-/** All that one revision changed, as far as it was asked for. */
+/** The matching changes of one revision. */
 export interface WatchedRevision {
   readonly revision: number;
-  /** In the order in which the revision made them; empty for a mark of progress. */
+  /** In the order in which they were applied; empty in a progress notification. */
   readonly events: readonly WatchEvent[];
-  /** Whether these keys were there before, as they are at this revision: a part of what `initial` asks for. A mark of progress follows the last part. */
+  /**
+   * Set if the events are part of the initial state at this revision, as requested by `initial`. A progress
+   * notification follows the last part.
+   */
   readonly initial?: true;
 }
 

@@ -12,7 +12,7 @@ export function revocationCheck(path: string): (serialNumber: string) => string 
   let seen = state();
   let revoked = read(path);
   if (typeof revoked === "string")
-    throw tlsError(`Cannot read the revocation list ${path}: ${revoked}`, { hint: "name a CRL in PEM or DER" });
+    throw tlsError(`Cannot read the revocation list ${path}: ${revoked}`, { hint: "specify a CRL in PEM or DER" });
   return (serialNumber) => {
     const current = state();
     if (current !== seen || typeof revoked === "string") [seen, revoked] = [current, read(path)];

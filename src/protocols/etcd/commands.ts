@@ -25,7 +25,7 @@ const anyKey = Uint8Array.of(0);
 /** The result of a command that was carried out; throws the error of one that was not. */
 export function done(result: CommandResult): CommandResult {
   if (result.status === "ok") return result;
-  throw leaseError("write", result) ?? new ProaError("INTERNAL", `Cannot write: the store answered ${result.status}`);
+  throw leaseError("write", result) ?? new ProaError("INTERNAL", `Cannot write: the store returned ${result.status}`);
 }
 
 /** What `append` writes, in bytes of its own. */

@@ -80,7 +80,7 @@ function peerMetrics({ byPeer }: PeerSamples): readonly Metric[] {
       "Bytes received from all peers",
       ({ status }) => status.transport.bytesReceived,
     ),
-    counter("etcd_network_peer_sent_failures_total", "Samples in which the peer did not answer the leader", () =>
+    counter("etcd_network_peer_sent_failures_total", "Samples in which the peer did not respond to the leader", () =>
       [...byPeer].map(([id, { failures }]) => ({ labels: { To: id.toString(16) }, value: failures })),
     ),
     histogram("etcd_network_peer_round_trip_time_seconds", "Sampled round-trip time of the leader's heartbeats", () =>

@@ -227,7 +227,7 @@ function unknownRoute(path: string, routes: readonly Route[]): ProaError {
   return invalidRequest(
     `serve ${shown}`,
     "there is no such route",
-    `there is ${routes.map((route) => route.path).join(", ")}`,
+    `the routes are ${routes.map((route) => route.path).join(", ")}`,
   );
 }
 

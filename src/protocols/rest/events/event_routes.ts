@@ -42,7 +42,7 @@ function wantedKinds(list: string | undefined): ReadonlySet<EventKind> {
       const named = kindsNamed(name);
       if (named.length > 0) return named;
       const suggestion = nearest(name, kindNames);
-      const hint = suggestion === null ? `there are ${kindNames.join(", ")}` : `did you mean ${suggestion}?`;
+      const hint = suggestion === null ? `the kinds are ${kindNames.join(", ")}` : `did you mean ${suggestion}?`;
       throw invalidRequestTo("follow events", hint)(`there is no kind ${JSON.stringify(name)}`);
     }),
   );

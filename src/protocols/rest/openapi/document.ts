@@ -103,7 +103,7 @@ function operation(route: DocumentedRoute, method: string, doc: OperationDoc): J
   }));
   const answers = Object.entries(doc.answers).map(([status, content]) => [
     status,
-    { description: Number(status) < 300 ? "done" : "not now", ...contentOf(...content) },
+    { description: Number(status) < 300 ? "done" : "not available now", ...contentOf(...content) },
   ]);
   const isInSpace = route.path.startsWith("/v1/spaces/{space}/");
   const ofSpace = isInSpace ? [noSpace, ...(method === "PUT" || method === "POST" ? [full] : [])] : [];
