@@ -20,6 +20,8 @@ const overheadBytesMax = 256 * mebibyte;
 /** What a key costs beyond its name and value: in memory, and in a snapshot. */
 const keyMemoryBytes = 160;
 const keySnapshotBytes = 48;
+/** A store addresses its key names with 31 bits. The rest is a margin for writes in flight. */
+const namesBytesMax = 1792 * mebibyte;
 /** Shrinking the log blocks the node, so it copies no more than this. */
 const copyBytesMax = 16 * mebibyte;
 
@@ -90,6 +92,8 @@ export class Capacity {
     const low = `is low on memory (limit ${mib(limit)})`;
     if (used > hysteresis * budget)
       return this.alarm("NOMEMORY", `${low}: keys and history take ${mib(used)} of the ${mib(budget)} allowed`);
+    if (this.node.hostedGroups.some((group) => this.node.storeOf(group).memory.names > hysteresis * namesBytesMax))
+      return this.alarm("NOMEMORY", `has reached the limit of ${mib(namesBytesMax)} for the key names of one space`);
     const resident = residentBytes();
     if (resident <= hysteresis * 0.85 * limit) return null;
     return this.alarm("NOMEMORY", `${low}: the process uses ${mib(resident)}`);

@@ -40,6 +40,8 @@ export interface StoreMemory {
   readonly values: number;
   /** For the versions that are not the newest of their key, with about 84 for each besides its value. */
   readonly history: number;
+  /** The buffer of key names, including deleted names that have not been removed yet. It cannot exceed 2 GiB. */
+  readonly names: number;
 }
 
 export interface StateMachine {

@@ -104,8 +104,8 @@ export class Store implements StateMachine {
   }
 
   get memory(): StoreMemory {
-    const { dataBytes, versions, history } = this.state.keys;
-    return { data: dataBytes, values: versions.heldBytes, history: history.bytes };
+    const { dataBytes, versions, history, table } = this.state.keys;
+    return { data: dataBytes, values: versions.heldBytes, history: history.bytes, names: table.keyBytesHeld };
   }
 
   /** Throws {@link CorruptError}, naming the index, before anything of a damaged entry is applied. */

@@ -98,6 +98,7 @@ export class Group<M extends Machine = Machine> {
       machine,
       random,
       logger,
+      now: ports.now,
     });
     const snapshot = this.snapshotter.restore(restored.snapshot);
     const restAfterMs = options.group === 0 ? Infinity : options.limits.restAfterMs; // other groups depend on group 0

@@ -84,6 +84,11 @@ export interface ReplicaLimits {
   readonly snapshotEntries: number;
   /** The same in bytes of payload. Where half of the last snapshot is more, that: so at most twice as much is written to snapshots as to the log. */
   readonly snapshotSizeBytes: number;
+  /**
+   * Above this snapshot size, {@link snapshotEntries} grows in proportion, so that small writes do not rewrite a large
+   * store every few minutes. A leader then also retains more of its log to avoid a snapshot transfer. Bytes.
+   */
+  readonly largeSnapshotBytes: number;
   /** What stays in the log before a snapshot, so that a follower that was away for a moment needs none. Entries and bytes, whichever is less. */
   readonly trailingEntries: number;
   readonly trailingBytes: number;
@@ -125,6 +130,7 @@ export const defaultReplicaLimits: ReplicaLimits = {
   applyBytesMax: 256 * 1024,
   snapshotEntries: 100_000,
   snapshotSizeBytes: 128 * 1024 * 1024,
+  largeSnapshotBytes: 256 * 1024 * 1024,
   trailingEntries: 10_000,
   trailingBytes: 16 * 1024 * 1024,
   snapshotSliceBytes: 128 * 1024,

@@ -1,11 +1,13 @@
 /** Reads out the snapshots that are being sent, one open file for each follower, for as long as it is sent to. */
 import { assert } from "../lib/assert.ts";
+import { type Progress, progressLog, type ProgressPorts } from "../lib/progress_log.ts";
 import type { ChunkOrder, EntryId, GroupId, InstallSnapshot, NodeId, RaftState } from "../raft/mod.ts";
 import { snapshotName, type SnapshotReader, type SnapshotStore } from "../storage/snapshots.ts";
 
 interface OpenReader {
   readonly name: string;
   readonly reader: SnapshotReader;
+  readonly progress: Progress;
 }
 
 export class SnapshotReaders {
@@ -13,12 +15,13 @@ export class SnapshotReaders {
 
   constructor(
     private readonly group: GroupId,
-    private readonly store: SnapshotStore,
+    private readonly ports: ProgressPorts & { readonly store: SnapshotStore },
   ) {}
 
   /** The message that `order` asks for. Throws {@link CorruptError} when the snapshot is damaged. */
   read({ message, length }: ChunkOrder): InstallSnapshot {
-    const reader = this.readerFor(message);
+    const { reader, progress } = this.readerFor(message);
+    progress(message.offset, message.bytes);
     assert(reader.bytes === message.bytes, "the snapshot file has another length than the one that is sent");
     const first = reader.read({ offset: message.offset, bytesMax: length });
     if (first.length === length) return { ...message, chunk: first };
@@ -42,14 +45,15 @@ export class SnapshotReaders {
     }
   }
 
-  private readerFor({ to, snapshot: { index, term } }: ChunkOrder["message"]): SnapshotReader {
+  private readerFor({ to, snapshot: { index, term } }: ChunkOrder["message"]): OpenReader {
     const name = snapshotName({ group: this.group, index, term });
     const open = this.open.get(to);
-    if (open?.name === name) return open.reader;
+    if (open?.name === name) return open;
     open?.reader.close();
-    const reader = this.store.open(name);
-    this.open.set(to, { name, reader });
-    return reader;
+    const progress = progressLog(this.ports, "sending snapshot", "bytes", { to, index });
+    const opened = { name, reader: this.ports.store.open(name), progress };
+    this.open.set(to, opened);
+    return opened;
   }
 
   /** The snapshots that are being read: on some systems a file that is open cannot be removed (rule S4). */

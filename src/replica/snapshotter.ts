@@ -4,7 +4,7 @@
  */
 import { assert } from "../lib/assert.ts";
 import { CorruptError } from "../lib/errors.ts";
-import type { Logger } from "../lib/logger.ts";
+import { type Progress, progressLog, type ProgressPorts } from "../lib/progress_log.ts";
 import type { Random } from "../lib/random.ts";
 import type { ImageSink, ImageSource, Machine } from "./machine.ts";
 import type {
@@ -23,11 +23,10 @@ import type { ReplicaLimits } from "./limits.ts";
 import { SnapshotReaders } from "./snapshot_readers.ts";
 import { type Stretch, Trail } from "./trail.ts";
 
-export interface SnapshotterPorts {
+export interface SnapshotterPorts extends ProgressPorts {
   readonly store: SnapshotStore;
   readonly machine: Machine;
   readonly random: Random;
-  readonly logger: Logger;
 }
 
 /** A snapshot that is being written, from the state machine. */
@@ -44,6 +43,7 @@ interface Receiving {
   readonly meta: SnapshotMeta;
   readonly writer: SnapshotWriter;
   readonly sink: ImageSink;
+  readonly progress: Progress;
 }
 
 /** How many times the usual trailing part stays in the log for followers that answer and lag. */
@@ -71,6 +71,7 @@ export class Snapshotter {
   private appliedSinceSlice = 0;
   /** Up to where the log reached when the node began. Until that is applied it serves no client, and should lose no time; null before it is known. */
   private replayEnd: Index | null = null;
+  private readonly replayProgress: Progress;
   /** The length of the newest image. */
   private imageBytes = 0;
   /** How many times longer the log may grow now than the limits say: from 1 to 1.5. */
@@ -87,7 +88,8 @@ export class Snapshotter {
     private readonly limits: ReplicaLimits,
     private readonly ports: SnapshotterPorts,
   ) {
-    this.readers = new SnapshotReaders(group, ports.store);
+    this.readers = new SnapshotReaders(group, ports);
+    this.replayProgress = progressLog(ports, "replaying log", "entries");
     this.trail = this.newTrail(0);
     this.slack = this.drawSlack();
   }
@@ -104,8 +106,12 @@ export class Snapshotter {
     if (index === 0) return null;
     const reader = store.open(name);
     const sink = machine.restore(index);
+    const progress = progressLog(this.ports, "loading snapshot", "bytes", { index });
+    let loadedBytes = 0;
     reader.readAll((piece) => {
       sink.push(piece);
+      loadedBytes += piece.length;
+      progress(loadedBytes, reader.bytes);
     });
     sink.finish();
     const { bytes, meta } = reader;
@@ -121,6 +127,8 @@ export class Snapshotter {
     };
     if (this.taking !== null) this.appliedSinceSlice += entry.payload.length;
     this.trail.add(entry);
+    const left = (this.replayEnd ?? 0) - entry.index;
+    if (left > 0) this.replayProgress(this.sinceSnapshot.entries, this.sinceSnapshot.entries + left);
   }
 
   get isTaking(): boolean {
@@ -145,11 +153,12 @@ export class Snapshotter {
   private isDue(raft: Raft): boolean {
     this.replayEnd ??= raft.view.log.lastIndex;
     if (this.ports.machine.appliedIndex < this.replayEnd) return false;
-    const { snapshotEntries, snapshotSizeBytes } = this.limits;
+    const { snapshotEntries, snapshotSizeBytes, largeSnapshotBytes } = this.limits;
     const { entries, bytes } = this.sinceSnapshot;
     if (this.isUrgent && entries > 0) return true;
     const bytesMax = Math.max(snapshotSizeBytes, this.imageBytes / 2);
-    return entries >= snapshotEntries * this.slack || bytes >= bytesMax * this.slack;
+    const entriesMax = snapshotEntries * Math.max(1, this.imageBytes / largeSnapshotBytes);
+    return entries >= entriesMax * this.slack || bytes >= bytesMax * this.slack;
   }
 
   private startTaking(raft: Raft): void {
@@ -194,9 +203,12 @@ export class Snapshotter {
 
   /** Up to where the log is needed no more: by a start from the snapshot at `index`, or by followers that lag. */
   private compactTo(raft: Raft, index: Index): Index {
-    const { trailingEntries, trailingBytes } = this.limits;
+    const { trailingEntries, trailingBytes, largeSnapshotBytes } = this.limits;
     const trailing = this.trail.back({ entries: trailingEntries, bytes: trailingBytes });
-    const target = Math.min(index, trailing, Math.max(raft.neededIndex, this.trail.back(this.longest)));
+    // A follower that is still receiving the previous snapshot, or the log after it, must not have to start again.
+    const previous = this.imageBytes > largeSnapshotBytes ? (raft.view.snapshot?.index ?? 0) : Infinity;
+    const oldest = raft.neededIndex >= previous ? previous : this.trail.back(this.longest);
+    const target = Math.min(index, trailing, Math.max(raft.neededIndex, oldest));
     return Math.max(target, raft.view.log.compacted.index);
   }
 
@@ -226,6 +238,7 @@ export class Snapshotter {
     if (receiving === null) return false; // damaged further ahead
     assert(receiving.writer.bytes === offset, "a chunk of a snapshot came out of order");
     receiving.writer.append(chunk);
+    receiving.progress(receiving.writer.bytes, bytes);
     const isLast = offset + chunk.length === bytes;
     if (isLast && !raft.canInstall(snapshot)) {
       this.giveUpReceiving(); // the log came as far meanwhile
@@ -247,7 +260,8 @@ export class Snapshotter {
   private startReceiving(meta: SnapshotMeta): void {
     this.giveUpReceiving();
     const { store, machine } = this.ports;
-    this.receiving = { meta, writer: store.create(meta), sink: machine.restore(meta.index) };
+    const progress = progressLog(this.ports, "receiving snapshot", "bytes", { index: meta.index });
+    this.receiving = { meta, writer: store.create(meta), sink: machine.restore(meta.index), progress };
   }
 
   /** The file first; what is recorded of it, with the new beginning of the log, is one write of the core (rule S3). */

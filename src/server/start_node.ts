@@ -1,6 +1,7 @@
 /** Starts the parts of a node in order (storage, transport, Raft, client ports) and stops them in reverse order. */
 import { allKinds, type NodeEvent, textOf } from "../events/mod.ts";
 import { Disposals } from "../lib/disposals.ts";
+import { progressLog } from "../lib/progress_log.ts";
 import type { Logger } from "../lib/logger.ts";
 import { sleep } from "../lib/sleep.ts";
 import { listenAt, reachedHere } from "../local/listen_address.ts";
@@ -40,6 +41,7 @@ export async function startNode(settings: NodeSettings, around: Surroundings): P
 
   const expected = { clusterId: clusterIdOf(settings), cluster: settings.cluster, nodeId: id };
   const { identity, storage: log, snapshots } = openDataDirectory({ runtime, directory: data, expected });
+  log.onVerified = progressLog({ logger, now: () => performance.now() }, "verifying log", "entries");
   const storage = new GroupCommitStorage(log, data);
   running.defer(() => {
     storage.close();

@@ -2,7 +2,18 @@
  * Snapshots as files in one directory. A snapshot is written beside its place under another name and moved there when it is
  * whole and durable, so that a file under a snapshot's name was whole once: if it is not now, it has rotted (rule P10).
  */
-import { closeSync, existsSync, fdatasyncSync, fsyncSync, openSync, renameSync, rmSync, writeSync } from "node:fs";
+import {
+  close,
+  closeSync,
+  existsSync,
+  fdatasyncSync,
+  fsyncSync,
+  openSync,
+  renameSync,
+  rmSync,
+  statSync,
+  writeSync,
+} from "node:fs";
 import { join } from "node:path";
 import { assert } from "../lib/assert.ts";
 import type { GroupId } from "../raft/mod.ts";
@@ -30,6 +41,9 @@ import {
 
 /** Written bytes after which they are brought to the disk: at once in the end, they would hold up a turn, and every commit of the log. */
 const unsyncedBytesMax = 1024 * 1024;
+
+/** The blocks of a larger file are freed in the background. Bytes. */
+const quickUnlinkBytesMax = 32 * 1024 * 1024;
 
 /** Opens the snapshots in `directory`, making it if it is missing. Nobody else may write there. */
 export function openSnapshotFiles(directory: string): SnapshotStore {
@@ -111,9 +125,7 @@ class SnapshotFiles implements SnapshotStore {
 
   /** Need not be durable: what comes back after a power cut is removed again. */
   private removeFile(name: string): void {
-    explainingFileErrors(`remove ${join(this.directory, name)}`, () =>
-      rmSync(join(this.directory, name), { force: true }),
-    );
+    explainingFileErrors(`remove ${join(this.directory, name)}`, () => unlink(join(this.directory, name)));
   }
 
   private decoder(name: string): SnapshotDecoder {
@@ -177,7 +189,7 @@ class FileWriter implements SnapshotWriter {
     this.file = null;
     explainingFileErrors(`remove ${this.path}`, () => {
       closeSync(file);
-      rmSync(this.path, { force: true });
+      unlink(this.path);
     });
     this.onDone();
   }
@@ -192,6 +204,20 @@ class FileWriter implements SnapshotWriter {
       fdatasyncSync(file);
       this.unsyncedBytes = 0;
     });
+  }
+}
+
+/**
+ * Freeing the blocks and cached pages of a large file can take longer than an election timeout. The kernel does that
+ * when the last descriptor closes, so a descriptor stays open across the unlink and is closed on another thread.
+ */
+function unlink(path: string): void {
+  const bytes = statSync(path, { throwIfNoEntry: false })?.size ?? 0;
+  const file = bytes > quickUnlinkBytesMax ? openSync(path, "r") : null;
+  try {
+    rmSync(path, { force: true });
+  } finally {
+    if (file !== null) close(file, () => undefined);
   }
 }
 

@@ -4,23 +4,16 @@
  */
 import { join } from "node:path";
 import { assert } from "../lib/assert.ts";
-import type { Entry, EntryId, GroupId, Index, LogReader, Membership, Persist, Restored, Term } from "../raft/mod.ts";
+import type { Progress } from "../lib/progress_log.ts";
+import type { Entry, EntryId, GroupId, Index, LogReader, Membership, Persist, Restored } from "../raft/mod.ts";
 import { SqliteError, type SqliteDatabase } from "../runtime/runtime.ts";
 import { CommitFile, decodeNote, encodeNote, newestCommitted, readCommitFile } from "./commit_note.ts";
 import { lockDirectory, type DirectoryLocation, type DirectoryLock } from "./directory_lock.ts";
 import { Leftovers } from "./leftovers.ts";
-import { checkLog, damagedEntry, releasing, takeEntries } from "./log_reading.ts";
-import {
-  decodeEntry,
-  decodeGroup,
-  encodeEntry,
-  encodeGroup,
-  indexIn,
-  placeOf,
-  placesOf,
-  type GroupRow,
-} from "./rows.ts";
+import { checkLog, releasing } from "./log_reading.ts";
+import { decodeGroup, encodeEntry, encodeGroup, indexIn, placeOf, placesOf, type GroupRow } from "./rows.ts";
 import { databaseFile, diskError, openDatabase, walFrameBytes } from "./sqlite_database.ts";
+import { SqliteEntries } from "./sqlite_entries.ts";
 import type { NewGroup, Storage, StoredGroups } from "./storage.ts";
 import { WalGauge } from "./wal_gauge.ts";
 import { assertBootstrap, changesDisk, positionAfter, type Position } from "./write_rules.ts";
@@ -33,10 +26,6 @@ import { ProaError } from "../lib/errors.ts";
  * 4 MiB for about 7 ms, 16 MiB for 25 ms; the throughput is the same.
  */
 const walPagesMax = 256;
-
-/** How much is read at once: enough that the cost of a query is not felt. */
-const batchBytesMax = 1024 * 1024;
-const batchEntriesMax = 256;
 
 /**
  * How many compacted entries a write deletes: for each entry that it adds, and besides. More than one for one, so that the
@@ -77,11 +66,14 @@ export function openSqliteStorage(location: DirectoryLocation): SqliteStorage {
 export class SqliteStorage implements Storage {
   onPersisted: (group: GroupId, seq: number) => void = () => undefined;
   onSynced: (elapsedMs: number) => void = () => undefined;
+  /** Reports how many entries of a group have been verified while the group is loaded. */
+  onVerified: Progress = () => undefined;
   private readonly lock: DirectoryLock;
   private readonly database: SqliteDatabase;
   private readonly directory: string;
   private readonly path: string;
   private readonly statements: Statements;
+  private readonly entries: SqliteEntries;
   private readonly groups = new Map<GroupId, LoadedGroup>();
   /** Whose store this is, once a group was loaded: notes count for nobody else. */
   private notesOwner: string | null = null;
@@ -102,6 +94,7 @@ export class SqliteStorage implements Storage {
     this.path = join(opened.directory, databaseFile);
     this.walGauge = new WalGauge(`${this.path}-wal`, { frames: walPagesMax, frameBytes: walFrameBytes });
     this.statements = prepareAll(opened.database);
+    this.entries = new SqliteEntries(this.statements);
     this.leftovers = new Leftovers(opened.database);
     keepWalOnExit(this.database, this.path);
   }
@@ -332,7 +325,7 @@ export class SqliteStorage implements Storage {
     const { compacted, hardState } = row;
     const last = this.lastEntry(group);
     const lastIndex = Math.max(row.lastIndexMin, compacted.index, last instanceof SqliteError ? 0 : last);
-    const entries = this.entriesOf(group, { from: compacted.index + 1, to: lastIndex });
+    const entries = this.entries.all(group, { from: compacted.index + 1, to: lastIndex }, this.onVerified);
     const log = checkLog({ group, compacted, hardState }, releasing(entries)); // names the first entry that cannot be read
     if (last instanceof SqliteError) throw last;
     const notes = [this.noteAt(group, log.last.index), readCommitFile(this.directory, this.notesOwner, group)];
@@ -359,19 +352,6 @@ export class SqliteStorage implements Storage {
     return indexIn(this.statements[end].get(...placesOf(group)));
   }
 
-  /** Reads in batches of about {@link batchBytesMax}, guessing the size of the next entries from the last. */
-  private *entriesOf(group: GroupId, range: { readonly from: Index; readonly to: Index }): Iterable<Entry> {
-    let count = 1;
-    for (let from = range.from; from <= range.to;) {
-      const batch = this.readBatch(group, { from, to: Math.min(range.to, from + count - 1) });
-      const bytes = batch.reduce((sum, entry) => sum + entry.payload.length, 0);
-      yield* batch; // the caller may free the payloads
-      from += batch.length;
-      const affordable = Math.floor((batchBytesMax * batch.length) / (bytes + 1));
-      count = Math.max(1, Math.min(2 * count, affordable, batchEntriesMax));
-    }
-  }
-
   private readRange(
     { group, position }: LoadedGroup,
     range: { readonly from: Index; readonly to: Index; readonly bytesMax: number },
@@ -381,27 +361,7 @@ export class SqliteStorage implements Storage {
       from > position.compacted.index && from <= to && to <= position.last.index,
       "entries outside the durable log",
     );
-    return takeEntries(this.entriesOf(group, { from, to }), bytesMax);
-  }
-
-  /** Every entry of the range, verified. */
-  private readBatch(group: GroupId, range: { readonly from: Index; readonly to: Index }): readonly Entry[] {
-    const { from, to } = range;
-    try {
-      const rows = this.statements.selectEntries.all(placeOf(group, from), placeOf(group, to));
-      return Array.from({ length: to - from + 1 }, (_, i) => decodeEntry(group, from + i, rows[i]));
-    } catch (error) {
-      if (!(error instanceof SqliteError) || error.code !== "SQLITE_CORRUPT") throw error;
-      if (from === to) throw damagedEntry(group, from, error.message, error);
-      for (let index = from; index <= to; index++) this.readBatch(group, { from: index, to: index }); // which one is it?
-      throw error;
-    }
-  }
-
-  private termAt(group: GroupId, index: Index): Term {
-    const [entry] = this.readBatch(group, { from: index, to: index });
-    assert(entry !== undefined, "a range of one has one entry");
-    return entry.term;
+    return this.entries.first(group, { from, to }, bytesMax);
   }
 
   /** One transaction for all; none if there is nothing to write. */
@@ -426,7 +386,7 @@ export class SqliteStorage implements Storage {
     const loaded = this.loadedGroup(write.group);
     const { group, hardState, truncateFrom, compaction, entries, committed } = write;
     const before = loaded.position;
-    loaded.position = positionAfter(before, write, (index) => this.termAt(group, index));
+    loaded.position = positionAfter(before, write, (index) => this.entries.termAt(group, index));
     if (truncateFrom !== null) this.statements.deleteEntries.run(placeOf(group, truncateFrom), placesOf(group)[1]);
     if (compaction !== null) loaded.membership = compaction.membership;
     const beginsAnew = loaded.position.compacted.index >= (truncateFrom ?? before.last.index + 1);

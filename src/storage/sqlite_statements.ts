@@ -11,6 +11,13 @@ import {
   selectNote,
 } from "./rows.ts";
 
+/** The first entry between two places at which the payloads exceed a number of bytes. Reads no payload. */
+const selectExceeding = `
+  SELECT idx FROM (
+    SELECT idx, sum(length(payload)) OVER (ORDER BY place ROWS UNBOUNDED PRECEDING) AS bytes
+    FROM entries WHERE place BETWEEN ? AND ?
+  ) WHERE bytes > ? LIMIT 1`;
+
 export type Statements = ReturnType<typeof prepareAll>;
 
 export function prepareAll(database: SqliteDatabase) {
@@ -30,6 +37,7 @@ export function prepareAll(database: SqliteDatabase) {
     firstEntry: prepare(selectFirst),
     lastEntry: prepare(selectLast),
     selectEntries: prepare(selectEntries),
+    selectExceeding: prepare(selectExceeding),
     selectNote: prepare(selectNote),
     insertEntry: prepare(insertEntry),
     deleteEntries: prepare(deleteEntries),

@@ -39,7 +39,7 @@ test("encoding stops at a closed window and continues when the window opens", as
   for (let turn = 0; turn < 5; turn++) frames.push(...(await socket.sent()));
   expect(source.encoded).toBeLessThanOrEqual(sliceBytes);
   for (const stream of [0, 1]) socket.send("windowUpdate", stream, 0, Uint8Array.of(1, 0, 0, 0));
-  await until("the response has ended", () => source.isClosed);
+  await until("the response has ended", () => Promise.resolve(source.isClosed));
   frames.push(...(await socket.sent()));
   const lengths = frames.filter((frame) => frame.startsWith("data")).map((frame) => Number(frame.split(" ")[2]));
   expect(lengths.reduce((sum, length) => sum + length)).toBe(5 + bytes);

@@ -61,6 +61,35 @@ describe("snapshots", () => {
     }
   });
 
+  test("the entry threshold grows in proportion to a large snapshot", () => {
+    const cluster = new TestCluster({ nodes: 1, limits: { ...limits, largeSnapshotBytes: 10_000 } });
+    const leader = cluster.leader();
+    cluster.put(leader, "large", new Uint8Array(50_000));
+    fill(cluster, leader, { from: 0, count: 15 });
+    const first = leader.status(0).snapshot_index;
+    fill(cluster, leader, { from: 0, count: 40 });
+    expect(leader.status(0).snapshot_index).toBe(first);
+    fill(cluster, leader, { from: 0, count: 50 });
+    expect(leader.status(0).snapshot_index).toBeGreaterThan(first);
+  });
+
+  test("a leader with a large store retains one more snapshot interval for a lagging follower", () => {
+    const cluster = new TestCluster({ nodes: 3, limits: { ...limits, largeSnapshotBytes: 10_000 } });
+    const [slow, leader] = [cluster.follower(), cluster.leader()];
+    const untilSnapshot = (): void => {
+      const before = leader.status(0).snapshot_index;
+      while (leader.status(0).snapshot_index === before) fill(cluster, leader, { from: 0, count: 1 });
+    };
+    cluster.put(leader, "large", new Uint8Array(50_000));
+    untilSnapshot();
+    cluster.pause(slow.id); // No virtual time passes, so the follower still counts as responsive.
+    const needed = slow.status(0).last_index + 1;
+    untilSnapshot();
+    expect(leader.status(0).first_index).toBeLessThanOrEqual(needed);
+    untilSnapshot();
+    expect(leader.status(0).first_index).toBeGreaterThan(needed);
+  });
+
   test("S7 a node that was restored from a snapshot has the state of those that replayed the log", () => {
     const cluster = new TestCluster({ nodes: 3, limits });
     const away = cluster.follower().id;

@@ -12,8 +12,11 @@ export interface Replaced {
 export class RestoredHistory {
   /** The newest first. */
   private readonly changes: Row[] = [];
-  /** What the next change of a key must have made: the oldest version of it that came, unless it is the newest that exists. */
-  private readonly oldest = new Map<KeyNumber, Row>();
+  /**
+   * By key number: the version that the key's next older change must have made, plus 1. Zero until the key's first
+   * change. A `Map` would take several times the memory, and a history can have millions of keys.
+   */
+  private oldest = new Int32Array(0);
 
   /** Those that are the newest of their keys. */
   private readonly tombstones: Row[] = [];
@@ -39,7 +42,7 @@ export class RestoredHistory {
       if (stamp.modRevision >= revision) throw new CorruptError("a change in the snapshot replaces a later version");
       previous = this.keys.restoreReplaced(made, stamp, value);
     }
-    this.oldest.set(versions.rows.key(made), previous);
+    this.setOldest(versions.rows.key(made), previous);
     this.changes.push(made);
   }
 
@@ -48,6 +51,15 @@ export class RestoredHistory {
     if (compactedRevision > this.keys.revision) throw new CorruptError("the snapshot is compacted beyond its revision");
     const { changes, tombstones } = this;
     this.keys.history.restore({ compactedRevision, changes: changes.reverse(), tombstones });
+  }
+
+  private setOldest(key: KeyNumber, row: Row): void {
+    if (key >= this.oldest.length) {
+      const grown = new Int32Array(Math.ceil(1.25 * Math.max(key, this.keys.table.size)));
+      grown.set(this.oldest);
+      this.oldest = grown;
+    }
+    this.oldest[key] = row + 1;
   }
 
   /** Which revision the next change may have made. */
@@ -63,8 +75,8 @@ export class RestoredHistory {
   ): Row {
     const { table } = this.keys;
     const number = table.find(key);
-    const known = this.oldest.get(number);
-    if (known !== undefined) return known;
+    const known = this.oldest[number] ?? 0;
+    if (known !== 0) return known - 1;
     const newest = table.newest(number);
     if (newest !== noRow || !isDelete) return newest;
     const tombstone = this.keys.restoreTombstone(key, revision);

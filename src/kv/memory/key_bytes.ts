@@ -1,5 +1,6 @@
 /** The bytes of many keys, one after the other in one buffer, each after its length. */
 
+import { assert } from "../../lib/assert.ts";
 import { release } from "../../lib/release.ts";
 
 /** The length of a key takes so many bytes. */
@@ -7,9 +8,12 @@ const lengthBytes = 2;
 const capacityMin = 1024;
 /** Nothing is wasted below this. Bytes. */
 const wasteMin = 64 * 1024;
+/** Places are signed 32-bit integers. The memory alarm stops writes before the buffer is this large. */
+const capacityMax = 2 ** 31 - 1;
 
 export class KeyBytes {
   private buffer: Uint8Array;
+  private view: DataView;
   private used = 0;
   /** How many of those used belong to deleted keys. */
   private wasted = 0;
@@ -17,6 +21,7 @@ export class KeyBytes {
   /** With room for so many bytes, and more when it is needed. */
   constructor(capacity = 0) {
     this.buffer = new Uint8Array(Math.max(capacity, capacityMin));
+    this.view = new DataView(this.buffer.buffer);
   }
 
   /** Bytes of keys that are there. */
@@ -29,9 +34,10 @@ export class KeyBytes {
     return this.used;
   }
 
-  /** Whether half of it belongs to deleted keys: then the rest should be copied. */
+  /** Whether deleted keys take so much room that the other keys should be copied to a new buffer. */
   get isWasteful(): boolean {
-    return this.wasted > wasteMin && this.wasted * 2 > this.used;
+    const share = this.used > 0.75 * capacityMax ? 1 / 16 : 1 / 2;
+    return this.wasted > wasteMin && this.wasted > share * this.used;
   }
 
   /** Where all keys lie; elsewhere after {@link add}, and no longer here. */
@@ -98,12 +104,29 @@ export class KeyBytes {
     return true;
   }
 
+  /** Orders the keys at two places. Neighbouring keys share long prefixes, which are skipped four bytes at a time. */
+  compare(first: number, second: number): number {
+    const { buffer, view } = this;
+    const firstLength = view.getUint16(first);
+    const secondLength = view.getUint16(second);
+    const end = lengthBytes + Math.min(firstLength, secondLength);
+    let at = lengthBytes;
+    while (at + 4 <= end && view.getInt32(first + at, true) === view.getInt32(second + at, true)) at += 4;
+    for (; at < end; at++) {
+      const difference = (buffer[first + at] ?? 0) - (buffer[second + at] ?? 0);
+      if (difference !== 0) return difference;
+    }
+    return firstLength - secondLength;
+  }
+
   private reserve(bytes: number): void {
     const needed = this.used + bytes;
     if (needed <= this.buffer.length) return;
-    const grown = new Uint8Array(Math.max(needed, Math.ceil(this.buffer.length * 1.5)));
+    assert(needed <= capacityMax, "the key names of one space exceed 2 GiB");
+    const grown = new Uint8Array(Math.min(capacityMax, Math.max(needed, Math.ceil(this.buffer.length * 1.5))));
     grown.set(this.buffer.subarray(0, this.used));
     release(this.buffer);
     this.buffer = grown;
+    this.view = new DataView(grown.buffer);
   }
 }

@@ -201,6 +201,8 @@ export class KeyTable {
   /** The order of the bytes of two keys or bounds: below 0 when the first comes first, 0 when they are the same. */
   compare(first: KeyNumber, second: KeyNumber): number {
     if (first === second) return 0;
+    if (this.has(first) && this.has(second))
+      return this.keys.compare(this.wordOf(first, bytesAt), this.wordOf(second, bytesAt));
     this.locate(first, this.left);
     this.locate(second, this.right);
     return comparePlaces(this.left, this.right);

@@ -10,6 +10,8 @@ import { type SizeClass, Slab, classOf, newSizeClasses, slotBytesMax } from "./s
 /** The size of a slab; the first ones of a size are smaller. Bytes. */
 const slabBytes = 64 * 1024;
 const slabBytesMin = 4 * 1024;
+/** A slab is shortened if more than this would remain after its last place. Bytes. */
+const unusableBytesMax = 4 * 1024;
 /** How many empty slabs are kept to be used again: 1 MiB. */
 const spareSlabsMax = 16;
 /**
@@ -125,7 +127,9 @@ export class ValueSlabs {
 
   private openSlab(size: SizeClass): Slab {
     const { slotBytes } = size;
-    const bytes = Math.max(slotBytes, size.nextBytes(slabBytesMin, slabBytes));
+    const wanted = Math.max(slotBytes, size.nextBytes(slabBytesMin, slabBytes));
+    const unusable = wanted % slotBytes;
+    const bytes = unusable > unusableBytesMax ? wanted - unusable : wanted;
     const spare = bytes === slabBytes ? this.spare.pop() : undefined;
     if (spare !== undefined) this.held -= slabBytes; // counted anew
     const slab = this.newSlab(slotBytes, spare ?? new Uint8Array(bytes));

@@ -2,6 +2,7 @@
 import { randomBytes } from "node:crypto";
 import { plainHttp } from "../../client/security.ts";
 import { Disposals } from "../../lib/disposals.ts";
+import { progressLog } from "../../lib/progress_log.ts";
 import { ProaError } from "../../lib/errors.ts";
 import { silentLogger } from "../../lib/logger.ts";
 import { seededRandom } from "../../lib/random.ts";
@@ -42,6 +43,7 @@ export async function startReplica(options: ReplicaOptions): Promise<Replica> {
   await using resources = new Disposals();
   const expected = { clusterId: clusterIdOf(settings), cluster, nodeId: id };
   const { identity, storage: log, snapshots } = openDataDirectory({ runtime, directory: data, expected });
+  log.onVerified = progressLog({ logger, now: () => performance.now() }, "verifying log", "entries");
   const storage = new GroupCommitStorage(log, data);
   resources.defer(() => storage.close());
   const machine = createMachine(options.machine);

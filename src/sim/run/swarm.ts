@@ -184,6 +184,7 @@ function drawLimits(
     waitingReadBytesMax: small(100, 2000, defaultLimits.waitingReadBytesMax),
     waitingReadsMax: small(1, 8, defaultLimits.waitingReadsMax),
     applyBytesMax: small(1, 300, defaultLimits.applyBytesMax),
+    largeSnapshotBytes: defaultLimits.largeSnapshotBytes,
     pageHoldMs: pick(slices, [0, 0, electionTimeoutMs]),
     firstPageHoldMs: pick(slices, [0, 0, electionTimeoutMs]),
     applyKeysMax: pick(slices, [1, 1, 2, 3, defaultLimits.applyKeysMax]),
