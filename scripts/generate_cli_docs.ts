@@ -34,7 +34,7 @@ Global options can appear before or after the command.
 
 ${optionTable(globalRows())}
 
-These variables set the flags of the same name: ${twins.join(", ")}.
+These variables set the corresponding flags: ${twins.join(", ")}.
 \`PROA_QUIET\` and \`PROA_VERBOSE\` take \`1\` or \`0\`. A flag overrides a variable, and a variable overrides the default.
 proa respects \`NO_COLOR\`, never loads \`.env\` files, and ignores HTTP proxy settings.
 

@@ -101,7 +101,7 @@ function verbRows(commands: readonly Command[]): readonly Row[] {
 export function optionRows(specs: Readonly<Record<string, OptionOutline>>): readonly Row[] {
   return Object.entries(specs).map(([name, spec]) => {
     const indent = spec.short === null ? "    " : "";
-    const standard = spec.defaultText === null ? "" : ` (default: ${spec.defaultText})`;
+    const standard = spec.defaultText === null || spec.defaultText === "" ? "" : ` (default: ${spec.defaultText})`;
     return [indent + optionFlags(name, spec), spec.description + standard];
   });
 }

@@ -75,7 +75,7 @@ test("a directory of another cluster is refused, and so is an endpoint that is n
         directoryNumber: 7,
       });
       expect(await refused(endpoint, 5, directory)).toMatch(
-        /^DATA_FOREIGN Cannot join the cluster "shop": .* another one/,
+        /^DATA_FOREIGN Cannot join the cluster "shop": .* another cluster/,
       );
     });
   }));

@@ -87,7 +87,7 @@ const show = command({
     key: option("file", pathText, "the private key to check against the certificate"),
   },
   examples: [
-    { command: "proa cert show", does: "all in the directory tls" },
+    { command: "proa cert show", does: "all certificates in the directory tls" },
     { command: "proa cert show 10.0.0.1:5001 --ca tls/ca.crt", does: "the certificate of a running node" },
   ],
   run: async ({ args, options }, context) =>

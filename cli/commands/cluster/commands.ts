@@ -70,7 +70,7 @@ const members = command({
 
 const add = command({
   path: ["cluster", "add"],
-  summary: "Add a node: it receives the log, and votes once it has caught up",
+  summary: "Add a node to the cluster",
   description:
     "Adds the node as a learner, waits until it has caught up, and promotes it. Start the node with: proa node " +
     "start --id ID --join ENDPOINTS --data DIR. Ids cannot be reused. If --timeout expires first, the node stays a " +
@@ -119,7 +119,7 @@ const remove = command({
 const set = command({
   path: ["cluster", "set"],
   inSpace: true,
-  summary: "Set all voters at once; or show or change the settings of the cluster",
+  summary: "Set the voters, or show and change cluster settings",
   description:
     "With ids, replaces the voters in one change: listed learners that have caught up are promoted, and unlisted " +
     "voters are removed permanently. Without arguments, shows the settings, which are replicated to all nodes. " +

@@ -136,7 +136,7 @@ const del = command({
     { command: "proa kv del greeting", does: "one key" },
     { command: "proa kv del greeting --if-rev 42", does: "only if it has not changed since" },
     { command: "proa kv del --prefix session/", does: "all keys below session/" },
-    { command: "proa kv del --start a --end c", does: "from a up to c, without c" },
+    { command: "proa kv del --start a --end c", does: "from a (inclusive) to c (exclusive)" },
   ],
   run: async ({ args, options }, context) =>
     (await import("./del.ts")).del({ ...options, ...keyOrPrefix({ ...args, ...options }, "del") }, context),
@@ -171,8 +171,11 @@ const ls = command({
     { command: "proa kv ls app/ --depth 1", does: "one level, like a directory" },
     { command: "proa kv ls session/ --values", does: "keys below session/, with their values" },
     { command: "proa kv ls session/ --count", does: "how many keys are below session/" },
-    { command: "proa kv ls --limit 100 --json", does: "the first hundred; next is the start of the rest" },
-    { command: 'proa kv ls --start "$next" --key-encoding percent', does: "continue at next" },
+    {
+      command: "proa kv ls --limit 100 --json",
+      does: "the first hundred; the field next is the start key of the next page",
+    },
+    { command: 'proa kv ls --start "$next" --key-encoding percent', does: "the next page" },
     { command: "proa kv ls --output jsonl | jq -r .key", does: "one JSON object per line" },
   ],
   run: async ({ args, options }, context) => {

@@ -34,7 +34,7 @@ const transfer = command({
     "rejected during the transfer, which takes a few milliseconds. No acknowledged write is lost.",
   args: {},
   options: {
-    to: option("id", integer(1), "the target node", { defaultText: "the most caught-up one" }),
+    to: option("id", integer(1), "the target node", { defaultText: "the most caught-up node" }),
   },
   examples: [
     { command: "proa leader transfer --to 3", does: "to node 3" },

@@ -25,7 +25,7 @@ const save = command({
       "linearizable: includes every acknowledged write; stale: the local state of the first node that responds",
     ),
     data: option("directory", pathText, "read the data directory of a stopped node instead of contacting the cluster"),
-    all: flag("every space, each to a file of its own in the directory FILE"),
+    all: flag("save each space to its own file in the directory FILE"),
   },
   timeLimit: "step",
   examples: [

@@ -249,7 +249,7 @@ describe("a restoration", () => {
     expect(refusal(forged((image) => setByte(image, firstRecord.start + 6 + 8 + 7, 99)))).toContain(
       "newer than the snapshot",
     );
-    expect(refusal(forged((image) => setByte(image, firstRecord.start + 6 + 16 + 7, 0)))).toContain("does not exist");
+    expect(refusal(forged((image) => setByte(image, firstRecord.start + 6 + 16 + 7, 0)))).toContain("nonexistent key");
     expect(refusal(forged((image) => setByte(image, firstRecord.end - 1, 0x33)))).toContain("state hash");
     expect(refusal(forged((image) => setByte(image, image.length - 13, 4)))).toContain("13 of 4 items");
     const changesAt = keysAt + 9 + 3 * 38 + 1 + 2 + 1 + 40 + 4;
