@@ -21,12 +21,21 @@ siteTest("a cluster with separate CAs and users grows by member add, and a membe
 
   const service = `${site.host(1)}:3380/v1/kv/k`;
   expect(await get(site, `http://${service}`)).toContain("UNAUTHORIZED");
-  for (const identity of [[], as("client"), as("other-peer")])
+  for (const identity of [[], as("client"), as("other-peer"), as("peer-client-only")])
     expect(await get(site, `https://${service}`, ...identity)).toContain("UNAUTHORIZED");
   expect(await get(site, `https://${service}`, ...as("peer"))).toContain("secret");
   for (const identity of [[], as("peer")])
     expect(await get(site, `${site.clientUrl(1)}/v3/kv/range`, ...range, ...identity)).toContain("certificate");
   expect(await get(site, `http://${site.host(1)}:2381/v3/kv/range`, ...range)).toContain("404");
+  const status = ["cluster", "status", "-e", `https://${site.host(1)}:3380`, "--ca", "peer-ca.crt", ...as("peer")];
+  expect(await site.run(proa, ...status)).toContain("leader");
+  const watch = [`${site.clientUrl(1)}/v3/watch`, "-d", '{"create_request":{"key":"aw=="}}'];
+  site.start("watch", ["curl", "-sk", "--noproxy", "*", ...as("client"), ...watch]);
+  for (const count of [1, 0]) {
+    const line = `\netcd_debugging_mvcc_watcher_total ${count}\n`;
+    await until(`${count} watches are counted`, async () => (await site.probe(1, "/metrics")).includes(line));
+    await site.stop("watch");
+  }
   const plainGrpc = await site.attempt("etcdctl", `--endpoints=${site.host(1)}:2381`, "get", "k");
   expect(plainGrpc.stderr).toContain("Unimplemented");
 
@@ -61,7 +70,7 @@ siteTest("a cluster with separate CAs and users grows by member add, and a membe
   expect(await root(3, "get", "k")).toBe("k\nforwarded\n");
 });
 
-siteTest("client restrictions hold on every port if the peer URL is http", async (site) => {
+siteTest("client restrictions hold on every port", async (site) => {
   writeFileSync(site.path("ca.conf"), "[ca]\ndefault_ca=ca\ndatabase=index\ndefault_md=sha256\ndefault_crl_days=1\n");
   writeFileSync(site.path("index"), "");
   const ca = (...args: string[]): Promise<string> =>
@@ -97,6 +106,10 @@ siteTest("client restrictions hold on every port if the peer URL is http", async
   await site.etcdctl(1, ...as("root"), "auth", "enable");
   // Without --client-cert-auth, a common name is not a user.
   for (const read of reads) expect(await get(site, ...read, ...as("root"))).toMatch(/user name is empty|UNAUTHORIZED/);
+
+  const sharedCa = ["--peer-trusted-ca-file=client-ca.crt", "--peer-cert-file=root.crt", "--peer-key-file=root.key"];
+  await site.startCluster(proaAsEtcd, [3], [...sharedCa, "--client-crl-file=client.crl"]);
+  expect(await get(site, `https://${site.host(3)}:3380/v1/kv/k`, ...as("client"))).toContain("is revoked");
 });
 
 siteTest(

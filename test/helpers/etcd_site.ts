@@ -57,7 +57,7 @@ export class Site {
   /** Servers, clients and peers each have their own CA. */
   async createCertificates(): Promise<void> {
     const validity = validFor(86_400_000);
-    const hosts = [1, 2, 3, 4].map((member) => this.host(member));
+    const hosts = ["127.0.0.1", ...[1, 2, 3, 4].map((member) => this.host(member))]; // etcd checks the source address
     const write = (name: string, { cert, key }: KeyPair): void => {
       writeFileSync(this.path(`${name}.crt`), cert);
       writeFileSync(this.path(`${name}.key`), key);
@@ -66,6 +66,8 @@ export class Site {
     for (const [side, names] of Object.entries(issued)) {
       const authority = await makeAuthority(`${side}-ca`, validity);
       write(`${side}-ca`, authority);
+      const subject = { commonName: side };
+      write(`${side}-client-only`, await issueCertificate(authority, { kind: "client", subject, validity }));
       for (const commonName of names)
         write(
           commonName,

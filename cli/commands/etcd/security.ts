@@ -102,13 +102,18 @@ function selfSignedPaths(flags: EtcdFlags): { readonly cert: string; readonly ke
 }
 
 async function restrictionsOf(flags: EtcdFlags, side: "client" | "peer"): Promise<TlsRestrictions> {
-  const crl = flags.text(`${side}-crl-file`);
+  // With a shared CA, a revoked client must not get in through the service port.
+  const sharesCa = side === "peer" && flags.text("peer-trusted-ca-file") === flags.text("trusted-ca-file");
+  const files = (sharesCa ? ["peer", "client"] : [side]).flatMap((name) => flags.text(`${name}-crl-file`) ?? []);
+  const checks = await Promise.all(
+    files.map(async (file) => (await import("../../../src/net/tls/revocation_list.ts")).revocationCheck(file)),
+  );
   return {
     handshake: handshakeOf(flags),
     commonNames: side === "peer" ? flags.list("peer-cert-allowed-cn", String) : [],
     hosts: flags.list(`${side}-cert-allowed-hostname`, String),
-    revocationProblem:
-      crl === undefined ? null : (await import("../../../src/net/tls/revocation_list.ts")).revocationCheck(crl),
+    revocationProblem: checks.length === 0 ? null : (serial) => checks.flatMap((check) => check(serial) ?? [])[0] ?? null,
+    needsServerUsage: side === "peer",
     namesUser: true,
   };
 }

@@ -10,6 +10,8 @@ export interface TlsRestrictions {
   readonly hosts: readonly string[];
   /** Returns why a certificate counts as revoked, or null. */
   readonly revocationProblem: ((serialNumber: string) => string | null) | null;
+  /** Whether a certificate must also be valid for a server, as the certificate of a node is. */
+  readonly needsServerUsage: boolean;
   /** Whether the common name of a certificate authenticates the user of that name. */
   readonly namesUser: boolean;
 }
@@ -29,10 +31,11 @@ export function restricted(client: ClientConnection, socket: TLSSocket, rules?: 
 }
 
 function problemOf(
-  { commonName, serialNumber }: ClientCertificate,
+  { commonName, serialNumber, isServer }: ClientCertificate,
   socket: TLSSocket,
-  { commonNames, hosts, revocationProblem }: TlsRestrictions,
+  { commonNames, hosts, revocationProblem, needsServerUsage }: TlsRestrictions,
 ): string | null {
+  if (needsServerUsage && !isServer) return "is for a client, and this port accepts only peers";
   if (commonNames.length > 0 && !commonNames.includes(commonName)) return "does not have an allowed common name";
   const isValidFor = (host: string): boolean => {
     const shown = socket.getPeerCertificate();
