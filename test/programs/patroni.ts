@@ -31,7 +31,9 @@ export const patroni: Scenario = {
 
 async function failOver(site: Site, report: (result: string) => void): Promise<void> {
   const sql = async (node: number, query: string): Promise<string> =>
-    (await site.attempt("psql", `postgresql://postgres:${password}@${site.host(node)}:15432`, "-XAtc", query)).stdout.trim();
+    (
+      await site.attempt("psql", `postgresql://postgres:${password}@${site.host(node)}:15432`, "-XAtc", query)
+    ).stdout.trim();
   const untilPrimary = (node: number): Promise<void> =>
     eventually(`pg${node} is the primary`, async () => {
       const { status } = await site.curl("--fail", `http://${site.host(node)}:8008/primary`);

@@ -112,7 +112,8 @@ async function restrictionsOf(flags: EtcdFlags, side: "client" | "peer"): Promis
     handshake: handshakeOf(flags),
     commonNames: side === "peer" ? flags.list("peer-cert-allowed-cn", String) : [],
     hosts: flags.list(`${side}-cert-allowed-hostname`, String),
-    revocationProblem: checks.length === 0 ? null : (serial) => checks.flatMap((check) => check(serial) ?? [])[0] ?? null,
+    revocationProblem:
+      checks.length === 0 ? null : (serial) => checks.flatMap((check) => check(serial) ?? [])[0] ?? null,
     needsServerUsage: side === "peer",
     namesUser: true,
   };
