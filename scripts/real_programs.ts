@@ -1,8 +1,8 @@
 /** `npm run test:programs [-- NAME...]`: runs real programs on three members with TLS, and kills the leader. */
-import { withSite } from "../helpers/etcd_site.ts";
-import { missing } from "../helpers/tools.ts";
-import { kubernetes } from "./kubernetes.ts";
-import { patroni } from "./patroni.ts";
+import { withSite } from "../test/helpers/etcd_site.ts";
+import { missing } from "../test/helpers/tools.ts";
+import { kubernetes } from "../test/programs/kubernetes.ts";
+import { patroni } from "../test/programs/patroni.ts";
 
 const scenarios = new Map(Object.entries({ kubernetes, patroni }));
 const chosen = process.argv.slice(2);
