@@ -1,5 +1,8 @@
 /** The API of etcd as JSON over HTTP/1.1. What uses `onEtcd` holds for a real etcd, too: see REAL_ETCD_PORT in etcd_cluster.ts. */
 import { expect, test } from "bun:test";
+import { decodeMessage } from "../../src/protocols/etcd/proto/binary.ts";
+import { jsonOfMessage } from "../../src/protocols/etcd/proto/json.ts";
+import { ResponseHeader } from "../../src/protocols/etcd/proto/kv_messages.ts";
 import { type EtcdClient, onEtcd, withEtcd } from "./etcd_cluster.ts";
 import { put, range } from "./kv_calls.ts";
 import { until } from "../helpers/until.ts";
@@ -66,6 +69,24 @@ test("streams answer a line for each message, or with an error where the first i
     leaving.abort();
     expect(await ask(client, "/v3/watch", "nonsense")).toMatch(/^[45]00 \{"error":/);
     expect(await ask(client, "/v3/lease/keepalive", '{"ID":4242}')).toBe('200 {"result":{"ID":"4242"}}');
+  }));
+
+test("a cluster ID stays unsigned when an encoded event becomes JSON", () => {
+  const header = decodeMessage(ResponseHeader, Uint8Array.of(8, ...Array<number>(9).fill(255), 1));
+  expect(jsonOfMessage(ResponseHeader, header)).toEqual({ cluster_id: "18446744073709551615" });
+});
+
+test("a watch keeps a 64-bit ID, and is refused at a negative revision", () =>
+  onEtcd(async ({ url }) => {
+    const create = async (request: object): Promise<unknown> => {
+      const body = JSON.stringify({ create_request: { key: "YQ==", ...request } });
+      const reader = (await fetch(`${url}/v3/watch`, { method: "POST", body })).body?.getReader();
+      const first = await reader?.read();
+      await reader?.cancel();
+      return JSON.parse(Buffer.from(first?.value ?? []).toString()).result;
+    };
+    expect(await create({ watch_id: "9223372036854775807" })).toMatchObject({ watch_id: "9223372036854775807" });
+    expect(await create({ start_revision: -1 })).toMatchObject({ watch_id: "-1", canceled: true });
   }));
 
 const lock = `{"name":"${btoa("m")}"}`;

@@ -77,7 +77,14 @@ export class JsonStream implements Sink<Message> {
     this.first.resolve(code);
     if (status !== undefined)
       this.write({
-        error: { grpc_code: status.code, http_code: code, message: status.message, http_status: reasons[code] },
+        // etcd 3.6 sends `code`. Clients of earlier versions read the other fields.
+        error: {
+          code: status.code,
+          grpc_code: status.code,
+          http_code: code,
+          message: status.message,
+          http_status: reasons[code],
+        },
       });
     this.controller?.close();
     this.controller = null;

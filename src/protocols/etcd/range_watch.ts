@@ -5,6 +5,7 @@ import { type Change, type ChangesAnswer, type ChangesPlace, type ChangesQuery, 
 import type { EtcdContext } from "./context.ts";
 import { rangeOf } from "./key_values.ts";
 import type { WatchCreateRequest } from "./proto/kv_messages.ts";
+import type { Id } from "./proto/schema.ts";
 import { encodeEvent, type Recipient, type WatchOutbox } from "./watch_outbox.ts";
 
 /** The most revisions in one response from the history, as in etcd. */
@@ -43,7 +44,7 @@ export class RangeWatch implements Subscriber, Recipient {
 
   constructor(
     private readonly owner: WatchOwner,
-    readonly id: number,
+    readonly id: Id,
     request: WatchCreateRequest,
   ) {
     this.range = queryOf(request);

@@ -7,6 +7,7 @@ import { keyValueOf } from "./key_values.ts";
 import { etcdLeaseId } from "./lease_ids.ts";
 import { writeMessage, writeVarint } from "./proto/binary.ts";
 import { eventTypes, WatchResponse } from "./proto/kv_messages.ts";
+import type { Id } from "./proto/schema.ts";
 import { sendEncoded, type Sink } from "./rpc.ts";
 import { messageBytesMaxOf } from "./settings.ts";
 
@@ -44,7 +45,7 @@ export function encodeEvent(change: Change, wantsPrevious: boolean): Uint8Array 
 }
 
 export interface Recipient {
-  readonly id: number;
+  readonly id: Id;
   readonly takesFragments: boolean;
 }
 

@@ -7,7 +7,7 @@ import { type EtcdContext, headerOf, callOf } from "./context.ts";
 import { etcdError, statusOfFailure } from "./errors.ts";
 import { keepKnown, problemWithWatch } from "./permission.ts";
 import { WatchRequest, WatchResponse, type WatchCreateRequest } from "./proto/kv_messages.ts";
-import type { MessageOf } from "./proto/schema.ts";
+import type { Id, MessageOf } from "./proto/schema.ts";
 import { queryOf, RangeWatch, type WatchOwner } from "./range_watch.ts";
 import { type Rpc, type Sink, streaming, type StreamReceiver } from "./rpc.ts";
 import { WatchOutbox } from "./watch_outbox.ts";
@@ -38,7 +38,7 @@ export function watchService(counts: WatchCounts = { watches: 0 }): readonly Rpc
 
 class WatchStream implements StreamReceiver<Request>, WatchOwner {
   readonly outbox: WatchOutbox;
-  private readonly watches = new Map<number, RangeWatch>();
+  private readonly watches = new Map<Id, RangeWatch>();
   /** These watches take turns to read the history. */
   private readonly behind = new Set<RangeWatch>();
   private isCatchingUp = false;
@@ -129,6 +129,7 @@ class WatchStream implements StreamReceiver<Request>, WatchOwner {
 
   private create(request: WatchCreateRequest): void {
     const { watch_id: wanted, start_revision: start } = request;
+    if (start < 0) return this.refuse(etcdError("compacted").message);
     if (isEmptyRange(request)) return this.refuse("mvcc: watcher range is empty");
     if (wanted !== 0 && this.watches.has(wanted))
       return this.refuse("mvcc: duplicate watch ID provided on the WatchStream");
@@ -141,7 +142,7 @@ class WatchStream implements StreamReceiver<Request>, WatchOwner {
     const { revision } = headerOf(this.context);
     this.watches.set(watch.id, watch);
     this.counts.watches++;
-    watch.resume(start === 0 ? revision + 1 : Math.max(1, start));
+    watch.resume(start === 0 ? revision + 1 : start);
     if (watch.wantsProgress && this.cancelProgressTimer === null) this.startProgressTimer();
     this.outbox.notify({ watch_id: watch.id, created: true }, revision);
   }
@@ -150,7 +151,7 @@ class WatchStream implements StreamReceiver<Request>, WatchOwner {
     this.outbox.notify({ watch_id: noWatch, created: true, canceled: true, cancel_reason: reason });
   }
 
-  private cancel(id: number, compactRevision = 0): void {
+  private cancel(id: Id, compactRevision = 0): void {
     const watch = this.watches.get(id);
     if (watch === undefined) return;
     this.remove(watch);

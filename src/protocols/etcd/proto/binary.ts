@@ -61,6 +61,10 @@ class Decoder {
       }
       case "id":
         return this.id();
+      case "unsignedId": {
+        const value = this.id();
+        return value < 0 ? BigInt.asUintN(64, BigInt(value)) : value;
+      }
       case "uint32":
       case "enum":
         return this.number();

@@ -77,7 +77,8 @@ function integer(field: NamedField, value: unknown): number | bigint {
   if (Number.isSafeInteger(number)) return number;
   const exact = BigInt(text);
   if (exact >= 2n ** 64n || exact < -(2n ** 63n)) throw wrong(field, value);
-  return field.kind === "id" ? exact : number > 0 ? Number.MAX_SAFE_INTEGER : Number.MIN_SAFE_INTEGER;
+  if (field.kind === "id" || field.kind === "unsignedId") return exact;
+  return number > 0 ? Number.MAX_SAFE_INTEGER : Number.MIN_SAFE_INTEGER;
 }
 
 function wrong({ name }: NamedField, value: unknown): JsonMessageError {
@@ -109,6 +110,7 @@ function jsonOfValue(field: NamedField, value: unknown): unknown {
       return base64Of(value as Uint8Array);
     case "int64":
     case "id":
+    case "unsignedId":
       return String(value);
     case "enum":
       return field.names[value as number] ?? value;

@@ -1,8 +1,25 @@
 /** The messages of the KV and Watch services of etcd, with their numbers. */
-import { bool, bytes, enumeration, id, int64, many, message, type MessageOf, one, string } from "./schema.ts";
+import {
+  bool,
+  bytes,
+  enumeration,
+  id,
+  int64,
+  many,
+  message,
+  type MessageOf,
+  one,
+  string,
+  unsignedId,
+} from "./schema.ts";
 import type { Field, Fields, MessageType } from "./schema.ts";
 
-export const ResponseHeader = message({ cluster_id: id(1), member_id: id(2), revision: int64(3), raft_term: int64(4) });
+export const ResponseHeader = message({
+  cluster_id: unsignedId(1),
+  member_id: id(2),
+  revision: int64(3),
+  raft_term: int64(4),
+});
 export type ResponseHeader = MessageOf<typeof ResponseHeader>;
 /** The first field of every answer. */
 export const header = one(1, () => ResponseHeader);
@@ -147,11 +164,11 @@ export const WatchCreateRequest = message({
   progress_notify: bool(4),
   filters: many(enumeration(5, ["NOPUT", "NODELETE"])),
   prev_kv: bool(6),
-  watch_id: int64(7),
+  watch_id: id(7),
   fragment: bool(8),
 });
 export type WatchCreateRequest = MessageOf<typeof WatchCreateRequest>;
-const WatchCancelRequest = message({ watch_id: int64(1) });
+const WatchCancelRequest = message({ watch_id: id(1) });
 const WatchProgressRequest = message({});
 export const WatchRequest = message({
   create_request: one(1, () => WatchCreateRequest),
@@ -160,7 +177,7 @@ export const WatchRequest = message({
 });
 export const WatchResponse = message({
   header,
-  watch_id: int64(2),
+  watch_id: id(2),
   created: bool(3),
   canceled: bool(4),
   compact_revision: int64(5),

@@ -1,6 +1,6 @@
 /** Messages of protocol buffers as tables of their fields, from which their types, bytes and JSON follow. */
 
-export type FieldKind = "bytes" | "string" | "bool" | "int64" | "uint32" | "id" | "enum" | "message";
+export type FieldKind = "bytes" | "string" | "bool" | "int64" | "uint32" | "id" | "unsignedId" | "enum" | "message";
 
 /** `T` is what the field holds: `null` where a message is missing, else zero, false, or nothing where it was not sent. */
 export interface Field<T> {
@@ -48,6 +48,7 @@ export const bool = (number: number): Field<boolean> => scalar(number, "bool");
 export const int64 = (number: number): Field<number> => scalar(number, "int64");
 export const uint32 = (number: number): Field<number> => scalar(number, "uint32");
 export const id = (number: number): Field<Id> => scalar(number, "id");
+export const unsignedId = (number: number): Field<Id> => scalar(number, "unsignedId");
 export const enumeration = (number: number, names: readonly string[]): Field<number> => ({
   ...scalar<number>(number, "enum"),
   names,
