@@ -22,6 +22,7 @@ import {
   Turns,
 } from "../replica/mod.ts";
 import { type EncodedCommand, noRequestId, readBatch } from "./batch.ts";
+import { checkCommandDepth, messagePack } from "./codec.ts";
 import { MachineAdapter } from "./machine_adapter.ts";
 import { notApplied, Proposer } from "./proposer.ts";
 import type { Codec, Leadership, Outcome, ProposeOptions, ReadOptions, StateMachine } from "./types.ts";
@@ -245,10 +246,12 @@ export class MachineNode {
     if (id !== undefined && (typeof id !== "string" || !id.isWellFormed() || id === "" || requestId.length > 255))
       throw new RangeError("A request id must be a string of 1 to 255 bytes");
     const bytes = codec.encode(command);
+    if (!(bytes instanceof Uint8Array)) throw new TypeError("The codec must encode to a Uint8Array");
     if (bytes.length > commandBytesMax)
       throw new RangeError(`The command has ${bytes.length} bytes; the limit is ${commandBytesMax}`);
     // Decode even without a validator: a command that cannot be decoded would stop every replica.
     const decoded = codec.decode(bytes);
+    if (codec === messagePack) checkCommandDepth(decoded);
     if (machine.validate?.(decoded) === false) throw new Error("The command failed validation");
     return { requestId, bytes };
   }

@@ -36,6 +36,12 @@ test("the default codec keeps collections, big integers, dates, bytes and any ke
   expect(() => messagePack.encode({ pattern: /a/ })).toThrow("RegExp");
 });
 
+test("the default codec keeps a leading BOM and lone surrogates in long strings", () => {
+  for (const text of ["\ufeff".padEnd(300, "x"), "😀".repeat(100).slice(0, -1)])
+    for (const value of [text, [1, text], { text }, { [text]: 1 }, new Map([[text, new Set([text])]])])
+      expect(messagePack.decode(messagePack.encode(value))).toEqual(value);
+});
+
 test("duplicates, batches after a gap and batches of an earlier boot are skipped", () => {
   const journal = new Journal();
   const adapter = new MachineAdapter(journal, messagePack);

@@ -1,7 +1,7 @@
 /** `proa/raft/testing` accepts correct state machines, and finds and replays each kind of mistake. */
 import { expect, test } from "bun:test";
 import process from "node:process";
-import { RejectedError, type StateMachine } from "../../src/raft_library.ts";
+import { RejectedError, startReplica, type StateMachine } from "../../src/raft_library.ts";
 import { simulate, SimulationError } from "../../src/raft_testing.ts";
 import { Journal } from "./journal.ts";
 
@@ -87,4 +87,36 @@ test("a simulation that cannot test anything fails", () => {
   const machine = (): Journal => new Journal();
   expect(() => simulate({ machine, command: () => "", seeds: 1 })).toThrow("The line is empty");
   expect(() => simulate({ machine, command: () => "a", seeds: 0 })).toThrow("seeds must be");
+});
+
+test("a restore that keeps old state is found even if no replica falls behind", () => {
+  const merge = (state: State) => ({
+    restore: (saved: State) => Object.assign(state, saved, { sum: state.sum + saved.sum }),
+  });
+  expect(failureOf(merge, { seed: 1, replicas: 1 }).kind).toBe("snapshot");
+});
+
+test("the deepest valid command fits into a snapshot", () => {
+  const machine = (): StateMachine => {
+    let state: unknown = null;
+    return {
+      apply: (command) => void (state = { jobs: [{ command }] }),
+      query: () => null,
+      snapshot: () => state,
+      restore: (saved) => (state = saved),
+    };
+  };
+  const run = (depth: number) =>
+    simulate({ machine, seeds: 1, commands: 10, command: () => JSON.parse("[".repeat(depth) + "]".repeat(depth)) });
+  expect(run(100).applied).toBeGreaterThan(0);
+  expect(() => run(101)).toThrow("more than 100 levels");
+});
+
+test("misspelled options and a codec that returns strings are rejected", async () => {
+  const machine = (): Journal => new Journal();
+  const run = (more: object) => () => simulate({ machine, command: () => "a", seeds: 1, commands: 5, ...more });
+  expect(run({ invariants: () => false })).toThrow('Unknown option "invariants"');
+  expect(run({ codec: { encode: JSON.stringify, decode: JSON.parse } })).toThrow("must encode to a Uint8Array");
+  const options = { id: 1, servers: "", data: "", machine, tsl: {} };
+  expect(await startReplica(options).catch(String)).toContain('Unknown option "tsl"');
 });

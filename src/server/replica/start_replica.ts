@@ -8,7 +8,7 @@ import { silentLogger } from "../../lib/logger.ts";
 import { seededRandom } from "../../lib/random.ts";
 import { listenAt } from "../../local/listen_address.ts";
 import { formatHostPort } from "../../local/server_list.ts";
-import { createMachine, MachineNode, messagePack, type StateMachine } from "../../machine/mod.ts";
+import { checkOptionNames, createMachine, MachineNode, messagePack, type StateMachine } from "../../machine/mod.ts";
 import type { Clock } from "../../replica/mod.ts";
 import { currentRuntime } from "../../runtime/current.ts";
 import { systemClock, timeOfDay } from "../../runtime/system_clock.ts";
@@ -24,6 +24,26 @@ import { AdminPort } from "./admin_port.ts";
 import { findCluster } from "./join.ts";
 import { RunningReplica } from "./running_replica.ts";
 import type { Replica, ReplicaOptions } from "./types.ts";
+
+const optionNames = [
+  "id",
+  "servers",
+  "data",
+  "machine",
+  "cluster",
+  "join",
+  "transport",
+  "tls",
+  "clusterKeyFile",
+  "listen",
+  "listenService",
+  "allowedHosts",
+  "electionTimeoutMs",
+  "heartbeatMs",
+  "snapshotEntries",
+  "codec",
+  "logger",
+] as const;
 
 /** Resolves once the ports are open; requests then wait for a leader. If the start fails, nothing is left running. */
 export function startReplica<Command, Result, Query, Answer, State>(
@@ -100,6 +120,7 @@ export async function startReplica(options: ReplicaOptions): Promise<Replica> {
 }
 
 async function replicaSettingsOf(options: ReplicaOptions): Promise<NodeSettings> {
+  checkOptionNames(options, optionNames);
   const { cluster = "replica", snapshotEntries = 10_000 } = options;
   if (!Number.isInteger(snapshotEntries) || snapshotEntries < 1)
     throw new ProaError("USAGE", "Cannot start the replica: snapshotEntries must be a positive integer");

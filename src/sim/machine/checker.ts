@@ -28,6 +28,7 @@ interface Step {
 }
 
 const queriesPerStep = 2;
+const stepsPerCatchUp = 8;
 
 export class Checker {
   readonly codec: Codec;
@@ -38,6 +39,7 @@ export class Checker {
   failure: SimulationError | null = null;
   restores = 0;
   private references: readonly [StateMachine, StateMachine] | null = null;
+  private lagging: StateMachine | null = null;
   /** The clocks and random sources that `apply` has called. */
   private readonly ambientCalls = new Set<string>();
   private isInApply = false;
@@ -88,6 +90,7 @@ export class Checker {
 
   close(): void {
     for (const machine of this.references ?? []) machine.close?.();
+    this.lagging?.close?.();
   }
 
   /** Applies a newly committed command to the reference and its twin. */
@@ -99,6 +102,7 @@ export class Checker {
     const step = { command, context, queries };
     this.steps.push(step);
     const before = this.expected.at(-1)?.state ?? this.stateOf(reference);
+    const restored = context.sequence % stepsPerCatchUp === 0 ? this.catchUpWith(reference) : null;
     const observed = this.observe(reference, step, "exception");
     this.expected.push(observed);
     if (!isDeepStrictEqual(observed.state, this.stateOf(reference)))
@@ -109,7 +113,18 @@ export class Checker {
         `${nameOf(step)} was rejected but changed the ${difference("state", before, observed.state)}`,
       );
     this.compare(twin, step, null);
+    if (restored !== null) this.compare(restored, step, context.sequence - 1);
     return step;
+  }
+
+  /** Restores a snapshot into an instance that holds older state. Faults alone cause this in only some seeds. */
+  private catchUpWith(reference: StateMachine): StateMachine {
+    const lagging = (this.lagging ??= createMachine(this.options.machine));
+    this.guard("snapshot", "restore", () => {
+      const state = reference.snapshot();
+      lagging.restore(isIterator(state) ? Array.from(state, (part) => this.copy(part)).values() : this.copy(state));
+    });
+    return lagging;
   }
 
   private compare(machine: StateMachine, step: Step, restoredAt: number | null): Observation {

@@ -1,6 +1,6 @@
 /** Runs an application's state machine on a simulated cluster with faults, one seed after another. */
 import { ProaError } from "../../lib/errors.ts";
-import type { StateMachine } from "../../machine/mod.ts";
+import { checkOptionNames, type StateMachine } from "../../machine/mod.ts";
 import { type Fault, meanGapMs } from "../faults/fault.ts";
 import { networkFaults } from "../faults/network_faults.ts";
 import { runFaults } from "../faults/start_faults.ts";
@@ -16,6 +16,18 @@ const healMs = 600_000;
 
 /** Runs synchronously in virtual time. Throws a {@link SimulationError} for the first seed that fails. */
 export function simulate<Machine extends StateMachine>(options: SimulateOptions<Machine>): SimulationReport {
+  checkOptionNames(options, [
+    "machine",
+    "codec",
+    "command",
+    "query",
+    "invariant",
+    "seeds",
+    "seed",
+    "replicas",
+    "commands",
+    "trace",
+  ]);
   const { seed, seeds = 20, replicas = 3, commands = 100 } = options;
   for (const [name, value] of Object.entries({ seed: seed ?? 1, seeds, replicas, commands })) {
     const max = name === "replicas" ? 9 : 2 ** 32 - 1;
