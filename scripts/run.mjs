@@ -22,6 +22,8 @@ const tests = ["test", `--parallel=${3 * availableParallelism()}`, "--timings=te
  * to a higher degree. That saves a tenth of the processor time.
  */
 const seldomCompiled = { BUN_JSC_thresholdForJITAfterWarmUp: "2000", BUN_JSC_thresholdForOptimizeAfterWarmUp: "10000" };
+/** An exception that a node would only log and count fails the test. */
+const testEnvironment = { ...seldomCompiled, TEST_PROA_CRASH_ON_INTERNAL_ERROR: "1" };
 const [verb, ...rest] = process.argv.slice(2);
 const startedBy = ancestors();
 
@@ -44,12 +46,12 @@ switch (verb) {
     build();
     // Long simulations, broken disks and networks, and builds are for test:long.
     // Files that share a process load what they test once.
-    handOver(bun, [...tests, "--no-isolate", "--path-ignore-patterns=test/long/**", ...rest], seldomCompiled);
+    handOver(bun, [...tests, "--no-isolate", "--path-ignore-patterns=test/long/**", ...rest], testEnvironment);
     break;
   case "test:long":
     install();
     build();
-    handOver(bun, [...tests, ...(rest.length > 0 ? rest : ["test/long"])], seldomCompiled);
+    handOver(bun, [...tests, ...(rest.length > 0 ? rest : ["test/long"])], testEnvironment);
     break;
   default:
     fail(`Cannot run ${verb ?? "nothing"}: the verbs are install, page, start, test and test:long`);

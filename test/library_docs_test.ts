@@ -11,7 +11,9 @@ import { inTempDirectory } from "./helpers/temp_directory.ts";
 import { startNode } from "../src/mod.ts";
 
 const root = fileURLToPath(new URL("..", import.meta.url));
-const guides = ["library.md", "directories.md"].map((name) => readFileSync(join(root, "docs", "guides", name), "utf8"));
+const guides = ["library.md", "directories.md", "../../README.md"].map((name) =>
+  readFileSync(join(root, "docs", "guides", name), "utf8"),
+);
 const examples = [...guides.join("\n").matchAll(/^```js\n([^]*?)^```$/gm)].map(([, code = ""]) => code);
 
 /** What an example prints, as the comments after `console.log(…);` and on lines of their own say. */

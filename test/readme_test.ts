@@ -12,10 +12,13 @@ import { until } from "./helpers/until.ts";
 const root = fileURLToPath(new URL("..", import.meta.url));
 const hasNpm = spawnSync("npm", ["--version"], { cwd: "/" }).status === 0;
 
+const blocks = readFileSync(join(root, "README.md"), "utf8").match(/(?<=^```sh\n)[^`]*/gm) ?? [];
+
 /** Each command, and the exit status that its comment names, 0 unless it names one. */
-const commands = [...readFileSync(join(root, "README.md"), "utf8").matchAll(/^ {4}(.+?)(?: +# (.*))?$/gm)].map(
-  ([, line = "", comment = ""]) => ({ line, status: Number(/\bexit (\d+)$/.exec(comment)?.[1] ?? 0) }),
-);
+const commands = [...blocks.join("").matchAll(/^(.+?)(?: +# (.*))?$/gm)].map(([, line = "", comment = ""]) => ({
+  line,
+  status: Number(/\bexit (\d+)$/.exec(comment)?.[1] ?? 0),
+}));
 
 /** All tests would run this one, so `npm test` gets a file; and the demo of this test has ports of its own. */
 function adapted(line: string, service: string): string {
