@@ -200,8 +200,7 @@ function readVersion(body: ByteReader): KeyState {
 function compacted({ asked, compactedRevision }: { asked: number; compactedRevision: number }): ProaError {
   const reason = `the changes up to revision ${compactedRevision} are compacted`;
   return new ProaError("COMPACTED", `Cannot watch from revision ${asked}: ${reason}`, {
-    hint:
-      "read the current keys, then watch from the next revision; the oldest available is " + `${compactedRevision + 1}`,
+    hint: `read the current keys, then watch from the next revision; the oldest available is ${compactedRevision + 1}`,
     revision: compactedRevision,
   });
 }

@@ -33,8 +33,7 @@ export async function history(request: HistoryRequest, context: Context): Promis
   } while (below !== null && (left === null || left > 0));
   if (versions.length === 0) {
     throw new ProaError("NOT_FOUND", `Cannot show the history: ${escapeBytes(key)} has no retained versions`, {
-      hint:
-        `the history starts at revision ${page.compacted_revision}; proa cluster set shows the retention ` + "settings",
+      hint: `the history starts at revision ${page.compacted_revision}; proa cluster set shows the retention settings`,
     });
   }
   if (context.output.mode === "jsonl") return out(versions.map((version) => jsonLine(version)).join(""));

@@ -26,7 +26,7 @@ interface BackupReaders<T> {
 export function withBackup<T>(file: string, work: BackupReaders<T>): Promise<T> {
   const status = statSync(file, { throwIfNoEntry: false });
   if (status?.isFile() !== true) {
-    const reason = status === undefined ? "there is no such file" : "it is not a regular file"; // the reader needs to seek
+    const reason = status === undefined ? "there is no such file" : "it is not a regular file"; // must be seekable
     throw new ProaError("USAGE", `Cannot read ${file}: ${reason}`, {
       hint: "specify a file that proa snapshot save wrote",
     });

@@ -96,9 +96,7 @@ export class Configurations {
     if (before !== this.current) return; // by a leader that was deposed long ago: no other node will follow it
     for (const other of [this.current, ...this.pending]) {
       check(quorumsMeet(membership, other.membership), "I11", () => {
-        return (
-          `${nameOf(id)} and ${nameOf(other)} can be active together, and their quorums do not intersect ` + "(I11)"
-        );
+        return `${nameOf(id)} and ${nameOf(other)} can be active together, and their quorums do not intersect (I11)`;
       });
     }
     this.pending.push(configured);
