@@ -126,7 +126,9 @@ for (const [verb, calls] of Object.entries<
     [["folder"], 2, "it is not a regular file"],
   ],
   restore: [
-    [["missing"], 2, "--id"],
+    [["missing"], 2, "no such file"],
+    [["missing", "--servers", "1,a:1"], 2, "--id"],
+    [["missing", "--name", "a", "--id", "1"], 2, "cannot be combined"],
     [["missing", "--id", "2", "--servers", "1,a:1", "--data", "x"], 2, "does not name it"],
     [["missing", "--id", "1", "--servers", "1,a:1;2,b:1", "--members", "1", "--data", "x"], 2, "2 is in neither"],
   ],
