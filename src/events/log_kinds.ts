@@ -55,8 +55,8 @@ export const logKinds = {
     about: "a follower drops entries that were never committed and conflict with those of the leader",
     facts: { leader: integer("the leader whose entries take their place"), ...range },
     text: ({ leader, entryTerm, ...range }) =>
-      `truncates its uncommitted ${entriesText(range)} (term ${String(entryTerm)}) after a conflict with leader ` +
-      `${String(leader)}`,
+      `truncates its uncommitted ${entriesText(range)} (term ${String(entryTerm)}) after a conflict with ` +
+      `leader ${String(leader)}`,
   }),
   committed: kind({
     about: "a leader commits entries that a majority has stored, or a follower learns of the commit",

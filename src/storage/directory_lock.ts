@@ -32,8 +32,8 @@ export function lockDirectory(location: DirectoryLocation): DirectoryLock {
   if (lock !== null) return lock;
   throw new ProaError("DATA_LOCKED", `Cannot open ${location.directory}: another process holds it`, {
     hint:
-      "choose another directory, or stop the node that runs on it: proa node stop --data " +
-      `${quoteWord(location.directory)}`,
+      "choose another directory, or stop the node that runs on it: proa node stop " +
+      `--data ${quoteWord(location.directory)}`,
   });
 }
 

@@ -17,8 +17,8 @@ export function quotaProblem({ node, group }: ServedGroup, commands: Uint8Array)
     `Cannot write: it adds ${growth} bytes, and the space ${name} has ${bytes} of its quota of ${quotaBytes}`,
     {
       hint:
-        `delete keys: proa kv del --space ${name} KEY, or raise the quota: proa space set ${name} --quota ` +
-        `${raised(quotaBytes, bytes + growth)}`,
+        `delete keys: proa kv del --space ${name} KEY, or raise the quota: proa space set ${name} ` +
+        `--quota ${raised(quotaBytes, bytes + growth)}`,
     },
   );
 }
