@@ -51,7 +51,8 @@ export class SendQueue {
     writeFrameStart(writer, message, this.clusterId);
     let frameBytes = writer.length - before;
     payloads.forEach((payload, position) => {
-      this.addPayload(payload, { endsFrame: position === payloads.length - 1 });
+      if (writer === this.urgent) writer.bytes(payload);
+      else this.addPayload(payload, { endsFrame: position === payloads.length - 1 });
       frameBytes += payload.length;
     });
     return frameBytes;
