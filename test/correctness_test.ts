@@ -25,7 +25,7 @@ function citedIn(text: string): readonly string[] {
 
 /** Whether the title of a test in `text` names the rule. */
 function hasTitle(text: string, rule: string): boolean {
-  return new RegExp(`^ *(?:test|describe)\\S*\\(\\s*["'\`].*\\b${rule}\\b`, "m").test(text);
+  return new RegExp(`^ *(?:test|describe)(?:\\.skipIf\\(.*\\)|\\S*)\\(\\s*["'\`].*\\b${rule}\\b`, "m").test(text);
 }
 
 test("every rule has one row", () => {

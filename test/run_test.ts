@@ -105,7 +105,7 @@ describe("run.mjs", () => {
     expect(await readUntil(child.stderr, null)).toContain("installing the packages");
     await ended;
     const called = fs.readFileSync(join(home, "npm-called"), "utf8");
-    expect(called).toBe("ci --include=dev --no-audit --no-fund --loglevel=error");
+    expect(called).toBe("ci --include=dev --dry-run=false --no-audit --no-fund --loglevel=error");
   });
 
   testScene("puts Bun in place itself where npm runs no scripts", async ({ home, start }) => {

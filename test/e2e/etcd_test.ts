@@ -27,7 +27,7 @@ const typed: readonly (readonly [string, string | undefined, RegExp])[] = [
   ["lease grant 60", undefined, /^lease [0-9a-f]{11,} granted with TTL\(60s\)$/],
   ["lock m echo held", undefined, /^held$/],
   ["member list", undefined, /^1, started, proa-1, http:\/\/127\.0\.0\.1:\d+, http:\/\/127\.0\.0\.1:PORT, false$/],
-  ["endpoint status", undefined, /, 3\.4\.\d+, .*true/],
+  ["endpoint status", undefined, /, 3\.6\.\d+, .*true/],
   ["endpoint hashkv", undefined, /, \d+$/],
   ["defrag", undefined, /^Finished defragmenting/],
   ["get a --user root:x", undefined, /etcdserver: authentication is not enabled/],

@@ -22,7 +22,9 @@ export function cutPower(
     after: contentOf(join(written, name)),
   })) as [Change, Change];
   const checkpointed = !database.before.equals(database.after);
-  writeFileSync(join(to, databaseName), torn(database, random));
+  // The write-ahead log is truncated only after the database was synced.
+  const wasTruncated = wal.after.length === 0;
+  writeFileSync(join(to, databaseName), wasTruncated ? database.after : torn(database, random));
   const header = wal.after.subarray(0, walHeaderBytes);
   const before = Buffer.concat([header, wal.before.subarray(header.length)]);
   writeFileSync(join(to, walName), checkpointed ? wal.after : torn({ before, after: wal.after }, random));
