@@ -101,7 +101,7 @@ async function spacesAreEntered(page: Page, demo: LocalDemo): Promise<void> {
   await page.locator('[data-row="3"]').waitFor({ state: "detached" });
   await page.reload();
   expect(new URL(page.url()).search).toBe("?space=team-a");
-  await page.getByText("Both nodes are needed").waitFor();
+  await page.getByText("Quorum: 2 of 2").waitFor();
   expect(await page.locator("tr[data-row]").count()).toBe(2);
   await page.getByRole("log").getByText("is elected leader").first().waitFor();
   await page.locator('[data-key="from/shell"]').click();

@@ -13,13 +13,13 @@ const said = (seen: Sample, silentSince?: (id: number) => number | null): string
 describe("health", () => {
   test("of three nodes that all answer", () => {
     const seen = sample([status(1), leader([peer(1), peer(3)]), status(3)]);
-    expect(said(seen)).toBe("ok | Healthy | Node 2 leads. One node can fail and it keeps working.");
+    expect(said(seen)).toBe("ok | Healthy | Node 2 is the leader. The cluster tolerates 1 node failure.");
   });
 
   test("with one that does not answer, and since when", () => {
     const seen = sample([status(1), leader([peer(1), peer(3, { active: false })]), null]);
     expect(said(seen, () => seen.at - 134_000)).toBe(
-      "warn | Working, none to spare | Node 2 leads. Node 3 has not answered for 2 min 14 s. If another node fails, writes stop.",
+      "warn | Degraded | Node 2 is the leader. Node 3 has not responded for 2 min 14 s. Writes stop if an active voter fails.",
     );
   });
 
@@ -29,7 +29,7 @@ describe("health", () => {
     const peers = [peer(2, { active: false }), peer(3)];
     const seen = sample([status(1, { ...newer, role: "leader", peers }), stale, status(3, newer)]);
     expect(said(seen)).toContain(
-      "Node 1 leads. Node 2 is cut off: it still acts as leader of term 7, and can't commit.",
+      "Node 1 is the leader. Node 2 is partitioned and still acts as leader of term 7.",
     );
     const { nodes, leader: leads } = viewOf(seen);
     expect([leads, nodes.map(({ state }) => state)]).toEqual([1, ["leader", "stale", "follower"]]);
@@ -41,7 +41,7 @@ describe("health", () => {
     const members = { voters: [1, 2, 3, 4, 5], outgoing: [], learners: [] };
     const seen = sample([status(1), leader(peers, { members }), status(3), status(4), null]);
     expect(said(seen)).toContain(
-      "Node 2 leads. Node 1 is cut off: it answers, but the leader does not hear it. Node 5 has not answered. If",
+      "Node 2 is the leader. Node 1 is partitioned from the leader. Node 5 is unreachable. Writes stop",
     );
   });
 
@@ -53,14 +53,14 @@ describe("health", () => {
   test("without a majority that answers", () => {
     const seen = sample([status(1, { role: "preCandidate", leader: null }), null, null]);
     expect(said(seen)).toBe(
-      "bad | Stopped: no quorum | 1 of 3 nodes answers, 2 are needed. Nothing can be written or safely read. Start node 2 or 3.",
+      "bad | No quorum | Active voters: 1 of 3; a quorum is 2. Writes and linearizable reads fail. Node 2 is unreachable. Node 3 is unreachable.",
     );
   });
 
   test("during an election", () => {
     const seen = sample([status(1, { role: "candidate", term: 8, leader: null }), null, status(3, { leader: null })]);
     expect(said(seen)).toContain(
-      "warn | Electing a leader | Node 1 wants to lead and needs 2 of 3 votes. Writes wait.",
+      "bad | No leader | Node 1 is campaigning and needs 2 of 3 votes.",
     );
   });
 
@@ -71,13 +71,13 @@ describe("health", () => {
       [1, 2, 3].map((id) => status(id, { role: "preCandidate", leader: null })),
       { demo: { links, nodes } },
     );
-    expect(said(seen)).toContain("bad | Stopped: cut apart |");
+    expect(said(seen)).toContain("bad | No leader | No majority of the voters is connected.");
   });
 
   test("of a single node", () => {
     const members = { voters: [1], outgoing: [], learners: [] };
     const seen = sample([status(1, { role: "leader", leader: 1, members })]);
-    expect(said(seen)).toContain("ok | Working | Node 1 leads, alone.");
+    expect(said(seen)).toContain("ok | Healthy | Node 1 is the leader. Writes stop if an active voter fails.");
   });
 });
 
@@ -97,11 +97,11 @@ test("alarms and unavailable spaces change the verdict", () => {
   expect(healthWith({ alarms, unavailable_spaces: [] })).toEqual({
     level: "bad",
     verdict: "Read-only",
-    sentence: "Alarm NOSPACE: node 3 is low on disk space.",
+    sentence: "Puts are rejected. Reads and deletes work. Alarm NOSPACE: node 3 is low on disk space.",
   });
   expect(healthWith({ alarms: [], unavailable_spaces: ["app"] })).toEqual({
     level: "warn",
     verdict: "Degraded",
-    sentence: "Space app has no leader.",
+    sentence: "Node 2 is the leader. The cluster tolerates 1 node failure. Space app has no leader.",
   });
 });

@@ -16,7 +16,7 @@ export async function announce(cluster: LocalCluster, started: Started, context:
   const json = {
     ...clusterJson(cluster, started.file, states),
     already_up: started.already,
-    dashboard: dashboardOf(cluster, started),
+    dashboard,
   };
   context.output.confirmation(
     json,
@@ -26,7 +26,7 @@ export async function announce(cluster: LocalCluster, started: Started, context:
   const paused = states.filter(({ isPaused }) => isPaused).map(({ server }) => `node ${String(server.id)} paused`);
   const broken = [...paused, ...(faults === "" ? [] : [faults])].join("; ");
   if (broken !== "") {
-    context.output.note(`warning: still broken: ${broken}; heal with: ${demoCommand(cluster, "heal", context)}`);
+    context.output.note(`warning: faults are still active: ${broken}; heal with: ${demoCommand(cluster, "heal", context)}`);
   }
   warnOfOthers(cluster, started.file, context);
 }
@@ -49,14 +49,14 @@ function bannerLines(
   const client = clientCommand(cluster, file, context);
   const count = servers.length === 1 ? "one node" : `${String(servers.length)} nodes`;
   const led = leader === null ? "" : `, node ${String(leader)} leads`;
-  const past = already ? ", up already" : fresh ? "" : ", continuing the data of an earlier run";
+  const past = already ? ", already running" : fresh ? "" : ", using existing data";
   return [
     `demo: ${count}${file.secure === true ? " with TLS" : ""}${led}${past}`,
     `dashboard  ${dashboard}`,
     `service    ${servers.map(({ service }) => formatHostPort(service)).join(" ")}`,
     `replicate  ${servers.map(({ replicate }) => formatHostPort(replicate)).join(" ")}`,
     ...(etcd.length === 0 ? [] : [`etcd       ${etcd.map((port) => `127.0.0.1:${String(port)}`).join(" ")}`]),
-    ...(portTaken === null ? [] : [`           not the usual ports, because ${String(portTaken)} is taken`]),
+    ...(portTaken === null ? [] : [`           not the default ports, because ${String(portTaken)} is in use`]),
     `data       ${directory}/n1${servers.length === 1 ? "" : ` to n${String(servers.length)}`}, logs ${file.secure === true ? "and certificates " : ""}beside it`,
     `try        ${client} kv put greeting hello`,
     `           ${demoCommand(cluster, "kill leader", context)}`,

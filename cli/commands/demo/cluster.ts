@@ -18,8 +18,8 @@ import { globalsInContext } from "../../client/contexts.ts";
 export function clusterIn(dir: string | undefined, { env, runtime }: Context): LocalCluster {
   const directory = dir === undefined ? demoDirectory(env) : resolve(dir);
   if (directory !== null) return new LocalCluster(directory, runtime, { isBreakable: true });
-  throw new ProaError("USAGE", "Cannot tell where the cluster lives: neither XDG_STATE_HOME nor HOME is set", {
-    hint: "say it with --dir DIRECTORY",
+  throw new ProaError("USAGE", "Cannot locate the demo's directory: neither XDG_STATE_HOME nor HOME is set", {
+    hint: "pass --dir DIRECTORY",
   });
 }
 
@@ -56,8 +56,8 @@ export function warnOfOthers(cluster: LocalCluster, { servers }: ClusterFile, co
   const env = demoCommand(cluster, "env", context);
   context.output.note(
     context.env["PROA_ENDPOINTS"]
-      ? `warning: PROA_ENDPOINTS=${named} is another cluster, and commands go there; to this one after: eval "$(${env})"`
-      : `warning: --endpoints ${named} is another cluster; a demo chooses its own`,
+      ? `warning: PROA_ENDPOINTS=${named} is another cluster, and commands go there; to use this demo: eval "$(${env})"`
+      : `warning: --endpoints ${named} is another cluster; a demo chooses its own ports`,
   );
 }
 
@@ -78,7 +78,7 @@ export function runningFile(cluster: LocalCluster, context: Context): ClusterFil
 }
 
 export function notRunning(cluster: LocalCluster, context: Context): ProaError {
-  return new ProaError("UNREACHABLE", `Cannot reach a demo: none runs in ${cluster.layout.directory}`, {
+  return new ProaError("UNREACHABLE", `Cannot reach a demo: none is running in ${cluster.layout.directory}`, {
     hint: `start one with: ${demoCommand(cluster, "up", context)}`,
   });
 }

@@ -7,43 +7,43 @@ import { nodeId, nodeOrLeader } from "./link_text.ts";
 
 const linesMax = 100_000;
 
-const dir = option("directory", text, "where the cluster keeps its data and logs", {
+const dir = option("directory", text, "the directory for the demo's data and logs", {
   defaultText: "~/.local/state/proa/demo",
 });
-const nodes = option("number", integer(1, localNodesMax), `how many nodes, 1 to ${String(localNodesMax)}`, {
-  defaultText: "as many as there are data for, else 3",
+const nodes = option("number", integer(1, localNodesMax), `number of nodes, 1 to ${String(localNodesMax)}`, {
+  defaultText: "the existing cluster's size, or 3",
 });
 
 const transport = option(
   "kind",
   choice("tcp", "udp"),
-  "what carries the messages between the nodes: tcp or udp, whatever it was the last time",
-  { defaultText: "as the last time, else tcp" },
+  "the peer transport: tcp or udp",
+  { defaultText: "the previous transport, or tcp" },
 );
 
-const secure = flag("let nodes and clients speak TLS, with certificates that are made for it, from now on");
+const secure = flag("enable mutual TLS with generated certificates; stays enabled for later starts");
 
 const etcdPort = option(
   "port",
   integer(1, 65_535),
-  "also serve the API of etcd until the cluster is stopped: node 1 on this port, 2379 by custom, each other one on the next",
+  "also serve the etcd API during this run: node 1 on this port (usually 2379), the others on the following ports",
 );
 
 const foreground = command({
   path: ["demo"],
   summary: "Run a cluster of three nodes on this machine",
   description:
-    "Runs until it is interrupted, and its nodes end with it. On a terminal it takes commands, without the word proa. " +
-    "With --timeout it ends by itself, with 124. Data is kept for the next time. All commands find the cluster without --endpoints while it runs.",
+    "Runs in the foreground and stops its nodes on exit. At a terminal, it shows a prompt for proa commands. " +
+    "After --timeout it exits with 124. Data is kept between runs. Other commands find a running demo without --endpoints.",
   args: {},
   options: { nodes, transport, secure, etcdPort, dir },
   timeLimit: "served",
   examples: [
     { command: "proa demo", does: "three nodes, until Ctrl-C" },
-    { command: "proa demo --nodes 5", does: "five, which survive the loss of two" },
-    { command: "proa demo --secure", does: "with TLS; commands find the certificates by themselves" },
-    { command: "proa demo --transport udp", does: "the same data, messages in datagrams" },
-    { command: "proa demo --etcd-port 2379", does: "etcdctl works, too, without options" },
+    { command: "proa demo --nodes 5", does: "five nodes, which tolerate two failures" },
+    { command: "proa demo --secure", does: "with TLS; commands find the certificates automatically" },
+    { command: "proa demo --transport udp", does: "replicate over UDP" },
+    { command: "proa demo --etcd-port 2379", does: "serve etcdctl on its default port" },
     { command: "proa demo up && proa kv put greeting hello", does: "the same in the background" },
   ],
   run: async ({ options }, context) => (await import("./foreground.ts")).runForeground(options, context),
@@ -51,24 +51,24 @@ const foreground = command({
 
 const up = command({
   path: ["demo", "up"],
-  summary: "Start the cluster in the background, and wait until it serves",
+  summary: "Start the demo in the background and wait until it is ready",
   description:
-    "Starts the nodes that do not run, and does nothing when all do. Waits for 30 s unless --timeout says otherwise.",
+    "Starts only the nodes that are not running. The default timeout is 30 s.",
   args: {},
   options: { nodes, transport, secure, etcdPort, dir },
   timeLimit: "step",
   examples: [
-    { command: "proa demo --etcd-port 2379", does: "etcdctl works, too, without options" },
+    { command: "proa demo up --etcd-port 2379", does: "serve etcdctl on its default port" },
     { command: "proa demo up && proa kv put greeting hello", does: "a write right after the start" },
-    { command: "proa demo up --nodes 1 --dir ./one", does: "a single node, with its data at hand" },
+    { command: "proa demo up --nodes 1 --dir ./one", does: "a single node with its data in ./one" },
   ],
   run: async ({ options }, context) => (await import("./background.ts")).startBackground(options, context),
 });
 
 const status = command({
   path: ["demo", "status"],
-  summary: "Show the processes of the cluster, and what is broken on purpose",
-  description: "Exits with 3 when none runs.",
+  summary: "Show the demo's processes and injected faults",
+  description: "Exits with 3 if no node is running.",
   args: {},
   options: { dir },
   examples: [
@@ -80,10 +80,10 @@ const status = command({
 
 const env = command({
   path: ["demo", "env"],
-  summary: "Print what makes a shell talk to the cluster",
+  summary: "Print the environment variables that select the demo",
   args: {},
   options: {
-    shell: optionOr("name", choice("sh", "fish", "powershell"), "sh", "the language to print: sh, fish or powershell"),
+    shell: optionOr("name", choice("sh", "fish", "powershell"), "sh", "the shell syntax: sh, fish or powershell"),
     dir,
   },
   examples: [
@@ -96,28 +96,28 @@ const env = command({
 
 const logs = command({
   path: ["demo", "logs"],
-  summary: "Print what the nodes log",
-  args: { node: optional(nodeId, "the node; all nodes when left out") },
+  summary: "Print the node logs",
+  args: { node: optional(nodeId, "a node id; all nodes by default") },
   options: {
-    lines: optionOr("number", integer(0, linesMax), "20", "how many of the last lines of each node"),
-    follow: flag("go on with what the nodes log from now on, until Ctrl-C", "f"),
+    lines: optionOr("number", integer(0, linesMax), "20", "number of lines to show from the end of each log"),
+    follow: flag("print new lines until Ctrl-C", "f"),
     dir,
   },
   examples: [
     { command: "proa demo logs", does: "the end of each log" },
-    { command: "proa demo logs 2 --follow", does: "what node 2 does" },
+    { command: "proa demo logs 2 --follow", does: "follow the log of node 2" },
   ],
   run: async ({ args, options }, context) => (await import("./logs.ts")).showLogs({ ...args, ...options }, context),
 });
 
 const kill = command({
   path: ["demo", "kill"],
-  summary: "End nodes as a power cut would (SIGKILL)",
-  description: "Ends all of them or, when one does not run, none and exits with 5.",
+  summary: "Crash nodes (SIGKILL)",
+  description: "If one of the nodes is not running, kills none and exits with 5.",
   args: { nodes: rest(nodeOrLeader, "node ids, or leader") },
   options: { dir },
   examples: [
-    { command: "proa demo kill leader", does: "watch the others elect another" },
+    { command: "proa demo kill leader", does: "trigger an election" },
     { command: "proa demo kill 1 2", does: "leave three nodes without a majority" },
   ],
   run: async ({ args, options }, context) => (await import("./verbs.ts")).killNodes({ ...args, ...options }, context),
@@ -125,15 +125,15 @@ const kill = command({
 
 const restart = command({
   path: ["demo", "restart"],
-  summary: "Start nodes again, whether they run or not",
+  summary: "Restart running or stopped nodes",
   description:
-    "Waits until each of them answers, for 30 s unless --timeout says otherwise; it may still have to find a leader.",
+    "Waits until each node responds, but not for a leader. The default timeout is 30 s.",
   args: { nodes: rest(nodeId, "node ids") },
   options: { dir },
   timeLimit: "step",
   examples: [
     { command: "proa demo restart 2", does: "bring back a node that was killed" },
-    { command: "proa demo restart 1 2 3 && proa wait ready", does: "all, one after the other" },
+    { command: "proa demo restart 1 2 3 && proa wait ready", does: "a rolling restart" },
   ],
   run: async ({ args, options }, context) =>
     (await import("./verbs.ts")).restartNodes({ ...args, ...options }, context),
@@ -142,13 +142,13 @@ const restart = command({
 const down = command({
   path: ["demo", "down"],
   summary: "Stop the cluster",
-  description: "Keeps the data, and does nothing when no node runs.",
+  description: "Keeps the data. Does nothing if no node is running.",
   args: {},
-  options: { wipe: flag("delete all data and logs of the cluster, too"), dir },
+  options: { wipe: flag("also delete the demo's data and logs"), dir },
   timeLimit: "step",
   examples: [
-    { command: "proa demo down", does: "proa demo up goes on with the same data" },
-    { command: "proa demo down --wipe", does: "the next start begins with nothing" },
+    { command: "proa demo down", does: "proa demo up resumes with the same data" },
+    { command: "proa demo down --wipe", does: "the next start creates an empty cluster" },
   ],
   run: async ({ options }, context) => (await import("./verbs.ts")).stopCluster(options, context),
 });

@@ -4,7 +4,7 @@ import { text } from "../../parser/values.ts";
 import { delayText, groupsText, linksText, nodeId, nodeOrLeader, shareText } from "./link_text.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
 
-const dir = option("directory", text, "where the cluster keeps its data and logs", {
+const dir = option("directory", text, "the directory for the demo's data and logs", {
   defaultText: "~/.local/state/proa/demo",
 });
 const links = required(linksText, "a link such as 1-2, several such as 1-2,1-3, or all");
@@ -17,18 +17,18 @@ const groups = {
     } catch (error) {
       if (!(error instanceof InvalidValueError)) throw error;
       const typed = texts.length === 0 ? "without groups" : `into the groups "${texts.join(" ")}"`;
-      throw new ProaError("USAGE", `Cannot cut the nodes apart ${typed}: ${error.message}`, {
+      throw new ProaError("USAGE", `Cannot partition the nodes ${typed}: ${error.message}`, {
         hint: "for example: proa demo partition 1/2,3, or proa demo partition leader",
       });
     }
   },
 };
-const oneWay = flag("only what the first node sends to the second");
+const oneWay = flag("affect only messages from the first node to the second");
 
 const pause = command({
   path: ["demo", "pause"],
-  summary: "Stop the processes of nodes for a while (SIGSTOP)",
-  description: "They keep ports and memory, and answer nothing. A node that is started again is not paused.",
+  summary: "Suspend node processes (SIGSTOP)",
+  description: "A paused node keeps its ports and memory but does not respond. A restart ends the pause.",
   args: { nodes: rest(nodeOrLeader, "node ids, or leader") },
   options: { dir },
   examples: [
@@ -40,12 +40,12 @@ const pause = command({
 
 const resume = command({
   path: ["demo", "resume"],
-  summary: "Let paused nodes go on (SIGCONT)",
-  args: { nodes: rest(nodeId, "node ids; all that are paused when left out") },
+  summary: "Resume paused nodes (SIGCONT)",
+  args: { nodes: rest(nodeId, "node ids; all paused nodes by default") },
   options: { dir },
   examples: [
     { command: "proa demo resume 2", does: "one node" },
-    { command: "proa demo resume", does: "all that are paused" },
+    { command: "proa demo resume", does: "all paused nodes" },
   ],
   run: async ({ args, options }, context) =>
     (await import("./faults.ts")).resumeNodes({ ...args, ...options }, context),
@@ -55,14 +55,14 @@ const partition = command({
   path: ["demo", "partition"],
   summary: "Cut the links between groups of nodes",
   description:
-    "Takes the place of the partition before. A single group is cut off from all others; a node that is in none of several groups keeps its links. " +
-    "Clients reach every node as before.",
+    "Replaces the previous partition. A single group is isolated from all other nodes. With several groups, unlisted nodes keep their links. " +
+    "Clients can still reach every node.",
   args: { groups },
-  options: { oneWay: flag("lose only what the first group sends to the second"), dir },
+  options: { oneWay: flag("drop only messages from the first group to the second"), dir },
   examples: [
-    { command: "proa demo partition leader", does: "cut the leader off; the others elect another" },
+    { command: "proa demo partition leader", does: "isolate the leader and trigger an election" },
     { command: "proa demo partition 1/2,3", does: "node 1 on one side, 2 and 3 on the other" },
-    { command: "proa demo partition --one-way 1/2,3", does: "node 1 hears the others, and they do not hear it" },
+    { command: "proa demo partition --one-way 1/2,3", does: "node 1 receives messages but cannot send any" },
   ],
   run: async ({ args, options }, context) => (await import("./faults.ts")).partition({ ...args, ...options }, context),
 });
@@ -70,35 +70,35 @@ const partition = command({
 const cut = command({
   path: ["demo", "cut"],
   summary: "Cut single links between nodes",
-  description: "In addition to what is cut already. Clients reach every node as before. proa demo heal 1-2 ends it.",
+  description: "Adds to the existing cuts. Clients can still reach every node. proa demo heal 1-2 restores a link.",
   args: { links },
   options: { oneWay, dir },
   examples: [
-    { command: "proa demo cut 1-2", does: "nodes 1 and 2 reach each other no more; both reach node 3" },
-    { command: "proa demo cut --one-way 1-2", does: "node 1 hears node 2, which does not hear it" },
+    { command: "proa demo cut 1-2", does: "disconnect nodes 1 and 2; both still reach node 3" },
+    { command: "proa demo cut --one-way 1-2", does: "drop messages from node 1 to node 2" },
   ],
   run: async ({ args, options }, context) => (await import("./faults.ts")).cutLinks({ ...args, ...options }, context),
 });
 
 const delay = command({
   path: ["demo", "delay"],
-  summary: "Slow down the links between nodes",
-  description: "Everything arrives so much later, in each direction: a round trip takes twice as long. 0 ends it.",
-  args: { links, delay: required(delayText, "how much later: 50ms") },
-  options: { jitter: option("duration", delayText, "by how much the delay varies, up and down"), oneWay, dir },
+  summary: "Add latency to the links between nodes",
+  description: "The delay applies in each direction, so a round trip grows by twice the delay. 0 removes the delay.",
+  args: { links, delay: required(delayText, "the one-way delay, such as 50ms") },
+  options: { jitter: option("duration", delayText, "the maximum random deviation from the delay"), oneWay, dir },
   examples: [
     { command: "proa demo delay 1-2 50ms", does: "100 ms more for a round trip: see proa cluster status" },
     { command: "proa demo delay all 20ms --jitter 5ms", does: "15 to 25 ms on every link" },
-    { command: "proa demo delay 1-2 0", does: "end it" },
+    { command: "proa demo delay 1-2 0", does: "remove the delay" },
   ],
   run: async ({ args, options }, context) => (await import("./faults.ts")).delayLinks({ ...args, ...options }, context),
 });
 
 const drop = command({
   path: ["demo", "drop"],
-  summary: "Lose a share of what nodes send to each other",
-  description: "By chance, in each direction. 0 ends it.",
-  args: { links, share: required(shareText, "how much is lost: 20% or 0.2") },
+  summary: "Drop a fraction of the messages between nodes",
+  description: "Messages are dropped at random in each direction. 0 removes the fault.",
+  args: { links, share: required(shareText, "the loss rate, such as 20% or 0.2") },
   options: { oneWay, dir },
   examples: [
     { command: "proa demo drop 1-3 20%", does: "one message in five" },
@@ -110,14 +110,14 @@ const drop = command({
 
 const heal = command({
   path: ["demo", "heal"],
-  summary: "End all that was broken on purpose: links, and paused nodes",
+  summary: "Remove link faults and resume paused nodes",
   description:
-    "Also for nodes that do not run at the moment. With links, only what is wrong with these ends. Nodes that were killed come back with proa demo restart.",
-  args: { links: optional(linksText, "a link such as 1-2, several such as 1-2,1-3; everything when left out") },
+    "Includes the links of stopped nodes. If links are given, heals only those links. Use proa demo restart for killed nodes.",
+  args: { links: optional(linksText, "a link such as 1-2, several such as 1-2,1-3; all faults by default") },
   options: { dir },
   examples: [
     { command: "proa demo heal", does: "all nodes reach each other again" },
-    { command: "proa demo heal 1-2", does: "these two do" },
+    { command: "proa demo heal 1-2", does: "heal one link" },
   ],
   run: async ({ args, options }, context) => (await import("./faults.ts")).heal({ ...args, ...options }, context),
 });

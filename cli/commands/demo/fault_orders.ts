@@ -52,15 +52,15 @@ async function tellAll({ cluster }: Demo, secret: string, context: Context): Pro
     const isGone = cluster.process(node.id)?.pid !== node.pid; // the next one reads what is written
     if (status !== null || isGone || processIsPaused(node.pid)) continue;
     const restart = demoCommand(cluster, `restart ${String(node.id)}`, context);
-    context.output.note(`warning: node ${String(node.id)} does not answer, and may not know of it; if so: ${restart}`);
+    context.output.note(`warning: node ${String(node.id)} did not respond and may have missed the change; if so: ${restart}`);
   }
   return answers.find(({ status }) => status !== ok && status !== null)?.node ?? null;
 }
 
 function takesNoOrders({ id }: NodeFile, { cluster, file }: Demo, context: Context): ProaError {
   const restart = demoCommand(cluster, `restart ${file.servers.map((server) => server.id).join(" ")}`, context);
-  return new ProaError("UNREACHABLE", `Cannot break links of node ${String(id)}: it takes no such orders`, {
-    hint: `it was started by an older proa; start all again with: ${restart}`,
+  return new ProaError("UNREACHABLE", `Cannot inject faults into node ${String(id)}: fault injection is not enabled`, {
+    hint: `it was started by an older proa; restart all nodes with: ${restart}`,
   });
 }
 

@@ -52,9 +52,9 @@ export async function partition(
   if (oneWay && sides.length > 2) {
     throw new ProaError(
       "USAGE",
-      `Cannot cut one way between ${String(sides.length)} groups: from which to which is not clear`,
+      `Cannot cut one way between ${String(sides.length)} groups: the direction is ambiguous`,
       {
-        hint: "name two groups, the one that is not heard first: proa demo partition --one-way 1/2,3",
+        hint: "give two groups, the sender first: proa demo partition --one-way 1/2,3",
       },
     );
   }
@@ -82,7 +82,7 @@ export async function delayLinks(
   if (jitter > delay) {
     throw new ProaError(
       "USAGE",
-      `Cannot vary a delay of ${String(delay)}ms by ${String(jitter)}ms: it would be below zero`,
+      `Cannot vary a delay of ${String(delay)}ms by ${String(jitter)}ms: the delay would be negative`,
       {
         hint: "choose a --jitter of at most the delay",
       },
@@ -127,7 +127,7 @@ export async function heal(
   ];
   context.output.confirmation(
     { healed: healed.map(faultJson), resumed: resumed.map(({ id, pid }) => ({ id, pid })) },
-    parts.length === 0 ? "nothing was broken" : parts.join("\n"),
+    parts.length === 0 ? "no faults were active" : parts.join("\n"),
   );
 }
 
@@ -175,7 +175,7 @@ async function sidesOf(
   if (sides.length > 1) return sides;
   const others = demo.file.servers.map(({ id }) => id).filter((id) => sides[0]?.includes(id) !== true);
   if (others.length > 0) return [...sides, others];
-  throw new ProaError("USAGE", "Cannot cut the nodes apart: all of them are in one group", {
+  throw new ProaError("USAGE", "Cannot partition the nodes: all of them are in one group", {
     hint: "put / between groups, as in: proa demo partition 1/2,3",
   });
 }
@@ -213,7 +213,7 @@ async function wake(processes: readonly NodeFile[], { deadline }: Context): Prom
 
 function confirmProcesses(done: "paused" | "resumed", processes: readonly NodeFile[], { output }: Context): void {
   const json = processes.map(({ id, pid }) => ({ id, pid }));
-  output.confirmation({ [done]: json }, processes.length === 0 ? "none was paused" : `${done} ${nodesText(processes)}`);
+  output.confirmation({ [done]: json }, processes.length === 0 ? "no node was paused" : `${done} ${nodesText(processes)}`);
 }
 
 function nodesText(processes: readonly NodeFile[]): string {
@@ -223,7 +223,7 @@ function nodesText(processes: readonly NodeFile[]): string {
 function confirmFaults(faults: readonly LinkFault[], { cluster }: Demo, context: Context): void {
   const text =
     faults.length === 0
-      ? "no link is broken"
+      ? "no link faults"
       : `${faultLine(faults)}\nheal with: ${demoCommand(cluster, "heal", context)}`;
   context.output.confirmation({ faults: faults.map(faultJson) }, text);
 }

@@ -48,7 +48,7 @@ export const linksText: Parse<LinkNames> = (value) => {
 export const shareText: Parse<number> = (value) => {
   const [, digits, sign] = /^(\d{1,3}(?:\.\d{1,6})?|\.\d{1,6})\s*(%?)$/.exec(value.trim()) ?? [];
   const number = Number(digits);
-  if (digits === undefined || number > 100) throw new InvalidValueError("expected a share such as 20% or 0.2");
+  if (digits === undefined || number > 100) throw new InvalidValueError("expected a loss rate such as 20% or 0.2");
   if (sign === "" && number === 1) throw new InvalidValueError("it may mean 1% or 100%: add the sign");
   return sign === "%" || number > 1 ? number / 100 : number;
 };

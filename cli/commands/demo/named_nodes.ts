@@ -23,7 +23,7 @@ export async function idsOf(
 ): Promise<readonly number[]> {
   const leader = names.includes("leader") ? leaderOf(await cluster.states()) : null;
   if (names.includes("leader") && leader === null) {
-    throw new ProaError("NO_LEADER", `Cannot ${action} the leader: no node leads`, {
+    throw new ProaError("NO_LEADER", `Cannot ${action} the leader: there is no leader`, {
       hint: `wait for one: ${clientCommand(cluster, file, context)} wait leader`,
     });
   }
@@ -47,12 +47,12 @@ export function serverOf({ cluster, file }: Demo, id: number, context: Context):
 export function processOf({ cluster }: Demo, id: number, action: string, context: Context): NodeFile {
   const process = cluster.process(id);
   if (process !== null) return process;
-  throw new ProaError("NOT_FOUND", `Cannot ${action} node ${String(id)}: it does not run`, {
+  throw new ProaError("NOT_FOUND", `Cannot ${action} node ${String(id)}: it is not running`, {
     hint: `start it with: ${demoCommand(cluster, `restart ${String(id)}`, context)}`,
   });
 }
 
 export function refuseNone(nodes: readonly unknown[], example: string): void {
   if (nodes.length > 0) return;
-  throw new ProaError("USAGE", "Cannot tell which node: none is named", { hint: `for example: ${example}` });
+  throw new ProaError("USAGE", "A node id is required", { hint: `for example: ${example}` });
 }

@@ -7,12 +7,12 @@ export function promptHelp(columns: number): string {
 }
 
 const rows = [
-  ["kill N|leader, restart N", "end nodes as a power cut would, and start them"],
-  ["status, logs [N]", "its processes, and what they log"],
-  ["pause N|leader, resume N", "stop nodes for a while"],
+  ["kill N|leader, restart N", "crash and restart nodes"],
+  ["status, logs [N]", "show processes and logs"],
+  ["pause N|leader, resume N", "suspend and resume nodes"],
   ["partition 1/2,3", "cut the links between groups of nodes"],
-  ["delay 1-2 50ms, drop 1-3 20%", "slow links, bad links"],
-  ["heal", "end all that was broken on purpose"],
-  ["help [command]", "what a command of proa does"],
+  ["delay 1-2 50ms, drop 1-3 20%", "add latency or message loss"],
+  ["heal", "remove all injected faults"],
+  ["help [command]", "describe a command"],
   ["quit", "stop the nodes; the data is kept"],
 ] as const;

@@ -38,7 +38,7 @@ export interface StartTerms {
   readonly transport: TransportKind | undefined;
   /** Whether the nodes are to speak TLS; else they do as the last time. */
   readonly secure: boolean;
-  /** Where node 1 is to serve the API of etcd. */
+  /** Where node 1 is to serve the etcd API. */
   readonly etcdPort: number | undefined;
   readonly deadline: number;
 }
@@ -103,9 +103,9 @@ export async function startNodes(
 async function refuseTakenPort(file: ClusterFile): Promise<void> {
   for (const port of etcdPorts(file)) {
     if (port <= portMax && (await portIsFree("127.0.0.1", port))) continue;
-    const reason = port > portMax ? "there is no such port" : "something listens there";
-    throw new ProaError("PORT_BUSY", `Cannot serve the API of etcd on port ${String(port)}: ${reason}`, {
-      hint: "name the first of as many free ports as there are nodes: --etcd-port 12379",
+    const reason = port > portMax ? "the port number is out of range" : "the port is in use";
+    throw new ProaError("PORT_BUSY", `Cannot serve the etcd API on port ${String(port)}: ${reason}`, {
+      hint: "each node needs one of consecutive free ports; give the first: --etcd-port 12379",
     });
   }
 }
@@ -122,7 +122,7 @@ export async function fileOfRunning(cluster: LocalCluster): Promise<ClusterFile 
 export function lockedError(cluster: LocalCluster, context: Context): ProaError {
   const { directory } = cluster.layout;
   return new ProaError("LOCAL_RESOURCE", `Cannot change the cluster in ${directory}: another command is changing it`, {
-    hint: `look at it with: ${demoCommand(cluster, "status", context)}`,
+    hint: `check it with: ${demoCommand(cluster, "status", context)}`,
   });
 }
 
@@ -151,29 +151,29 @@ export function refuseOthers(
   const { directory } = cluster.layout;
   const count = running.servers.length;
   if (nodes !== undefined && nodes !== count) {
-    throw new ProaError("USAGE", `Cannot start ${String(nodes)} nodes: ${String(count)} run in ${directory}`, {
-      hint: `leave --nodes out, or start anew after: ${demoCommand(cluster, "down --wipe", context)}`,
+    throw new ProaError("USAGE", `Cannot start ${String(nodes)} nodes: ${String(count)} are running in ${directory}`, {
+      hint: `omit --nodes, or delete the demo first: ${demoCommand(cluster, "down --wipe", context)}`,
     });
   }
   if (secure && running.secure !== true) {
-    throw new ProaError("USAGE", `Cannot speak TLS: the nodes that run in ${directory} speak plain HTTP`, {
-      hint: `leave --secure out, or start again after: ${demoCommand(cluster, "down", context)}`,
+    throw new ProaError("USAGE", `Cannot enable TLS: the nodes running in ${directory} use plain HTTP`, {
+      hint: `omit --secure, or stop the demo first: ${demoCommand(cluster, "down", context)}`,
     });
   }
   if (etcdPort !== undefined && etcdPort !== running.etcdPort) {
     const now =
-      running.etcdPort === undefined ? "do not serve it" : `serve it from port ${String(running.etcdPort)} on`;
-    const reason = `the nodes that run in ${directory} ${now}`;
-    throw new ProaError("USAGE", `Cannot serve the API of etcd from port ${String(etcdPort)} on: ${reason}`, {
-      hint: `leave --etcd-port out, or start again after: ${demoCommand(cluster, "down", context)}`,
+      running.etcdPort === undefined ? "do not serve it" : `serve it on port ${String(running.etcdPort)}`;
+    const reason = `the nodes running in ${directory} ${now}`;
+    throw new ProaError("USAGE", `Cannot serve the etcd API on port ${String(etcdPort)}: ${reason}`, {
+      hint: `omit --etcd-port, or stop the demo first: ${demoCommand(cluster, "down", context)}`,
     });
   }
   if (transport !== undefined && transport !== running.transport) {
     throw new ProaError(
       "USAGE",
-      `Cannot use ${transport}: the nodes that run in ${directory} use ${running.transport}`,
+      `Cannot use ${transport}: the nodes running in ${directory} use ${running.transport}`,
       {
-        hint: `leave --transport out, or start again after: ${demoCommand(cluster, "down", context)}`,
+        hint: `omit --transport, or stop the demo first: ${demoCommand(cluster, "down", context)}`,
       },
     );
   }

@@ -107,7 +107,7 @@ export async function stopCluster({ wipe, dir }: Place & { readonly wipe: boolea
   }
   if (wipe) cluster.layout.removeAll();
   const nodes =
-    stopped.length === 0 ? "no node ran" : `stopped ${stopped.length === 1 ? "node" : "nodes"} ${stopped.join(", ")}`;
+    stopped.length === 0 ? "no node was running" : `stopped ${stopped.length === 1 ? "node" : "nodes"} ${stopped.join(", ")}`;
   context.output.confirmation(
     { stopped, wiped: wipe },
     `${nodes}; ${wipe ? "deleted" : "kept"} the data in ${directory}`,
@@ -123,7 +123,7 @@ async function restartNode(cluster: LocalCluster, { file, server }: Target, cont
   if (failure !== null) throw startError(cluster, failure, context);
   const now = cluster.process(server.id);
   if (now !== null && now.pid !== before?.pid) return now;
-  throw startError(cluster, cluster.failure(server.id, "could not be started again"), context);
+  throw startError(cluster, cluster.failure(server.id, "could not be restarted"), context);
 }
 
 interface Target {

@@ -27,7 +27,7 @@ export async function openDashboard({ print, dir }: UiOptions, context: Context)
   if (service === null) {
     throw new ProaError(
       "UNREACHABLE",
-      `Cannot open the dashboard: no node answers at ${endpoints.join(", ") || String(dir)}`,
+      `Cannot open the dashboard: no node responds at ${endpoints.join(", ") || String(dir)}`,
       {
         hint: "start a cluster with: proa demo up",
       },
@@ -40,7 +40,7 @@ export async function openDashboard({ print, dir }: UiOptions, context: Context)
       : await dashboard(service, { space });
   const isOpened = !print && (await openInBrowser(url, context.env));
   context.output.result({ url, opened: isOpened }, () => `${url}\n`);
-  if (!print && !isOpened) context.output.note("there is no browser to open here: open the address yourself");
+  if (!print && !isOpened) context.output.note("no browser found; open the URL manually");
 }
 
 /** Where the nodes of a demo serve; none where nothing of it runs. */

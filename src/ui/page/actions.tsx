@@ -1,7 +1,7 @@
 /** What can be done to the chosen node or link. Each order shows its command and what follows before it is given. */
 import { signal } from "@preact/signals";
 import type { JSX } from "preact";
-import { type Answer, base, orderDemo, transferLeader } from "./api.ts";
+import { type Answer, base, failureText, orderDemo, placeOf, transferLeader } from "./api.ts";
 import type { ClusterView, LinkView, NodeView } from "./cluster_view.ts";
 import { noteOrder } from "./events.ts";
 import { healAll, leaderOrders, linkOrders, nodeOrders, type Order } from "./orders.ts";
@@ -35,7 +35,7 @@ export function ActionsPanel({ cluster }: { readonly cluster: ClusterView }): JS
         {node !== undefined && <LinkButtons node={node} cluster={cluster} />}
       </div>
       {moment.value === null && <Orders orders={all} />}
-      {moment.value !== null && all.length > 0 && <p class="small dim">Go back to now to give orders.</p>}
+      {moment.value !== null && all.length > 0 && <p class="small dim">Actions are available in the live view.</p>}
       <Access />
     </div>
   );
@@ -67,10 +67,10 @@ function Title({ node, link }: Chosen): JSX.Element {
       </>
     );
   }
-  if (link === undefined) return <span class="dim">No node or link is chosen</span>;
+  if (link === undefined) return <span class="dim">No node or link selected</span>;
   return (
     <>
-      Link {link.a}–{link.b} <span class="dim">{link.fault === "" ? "works" : link.fault.replace("✕ ", "")}</span>
+      Link {link.a}–{link.b} <span class="dim">{link.fault === "" ? "no faults" : link.fault.replace("✕ ", "")}</span>
     </>
   );
 }
@@ -122,7 +122,7 @@ function Orders({ orders }: { readonly orders: readonly Order[] }): JSX.Element 
       </div>
       <p class="row small consequence" aria-live="polite">
         <CommandLine text={`proa ${shown.command}`} />
-        <span>{underway.value === shown.command ? "Under way…" : shown.effect}</span>
+        <span>{underway.value === shown.command ? "Running…" : shown.effect}</span>
       </p>
       {failure.value !== null && (
         <p class="small error" role="alert">
@@ -142,7 +142,7 @@ async function give(order: Order): Promise<void> {
   // A node that was told to end itself, and did, has nothing more to say.
   const isSilentByOrder = !answer.ok && answer.status === 0 && order.spares !== undefined;
   if (!answer.ok && !isSilentByOrder)
-    failure.value = `${answer.message}${answer.hint === "" ? "" : ` (${answer.hint})`}`;
+    failure.value = failureText(answer);
 }
 
 function carryOut({ command, spares }: Order): Promise<Answer<unknown>> {
@@ -156,7 +156,7 @@ function placeWithout(id: number | undefined): string {
   const sample = latest.value;
   if (sample === null || id === undefined || sample.asked !== id) return base.value;
   const other = sample.nodes.find((node) => node.id !== id && node.status !== null);
-  return other === undefined ? base.value : `${location.protocol}//${other.service}`;
+  return other === undefined ? base.value : (placeOf(other) ?? base.value);
 }
 
 /** Why nothing can be broken, where it could be. */
@@ -165,7 +165,7 @@ function Access(): JSX.Element | null {
   return (
     <p class="row small dim">
       <span>
-        This is a demo, which can be broken on purpose. The address of this page lacks its secret: open it with
+        Fault injection needs the demo's secret in the URL. Open the dashboard with
       </span>
       <CommandLine text="proa ui" />
     </p>

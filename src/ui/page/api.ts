@@ -1,8 +1,8 @@
 /** Every request that the page makes. They go to one node, the page's own unless that stops to answer. */
 import { signal } from "@preact/signals";
 import { type Bytes, percentEncoded } from "./bytes.ts";
-import { begin, sessionHeaders } from "./session.ts";
-import type { DemoState, KeyItem, Members, NodesAnswer, Version } from "./shapes.ts";
+import { begin, session, sessionHeaders } from "./session.ts";
+import type { DemoState, KeyItem, Members, NodesAnswer, Permission, Version } from "./shapes.ts";
 import { pathInSpace } from "./space.ts";
 
 export type Answer<T> =
@@ -32,31 +32,47 @@ export const base = signal("");
 /** What orders to a demo need. It stands after the # of the address, which browsers send to nobody. */
 export const secret = /^#([0-9a-f]{16,})$/.exec(location.hash)?.[1] ?? null;
 
+/** A node serves the page at `/`, so any other path is the prefix of a reverse proxy. */
+const proxyPrefix = location.pathname.replace(/\/+$/, "");
+
+/** The URL that served the page, in the form that `--endpoints` accepts. */
+export const homeUrl = location.origin + proxyPrefix;
+
+/** Behind a proxy, the members' own addresses may lead the browser to other servers, so the page does not use them. */
+export const isProxied = proxyPrefix !== "";
+
 async function ask<T>(path: string, call: Call = {}, at = base.value): Promise<Answer<T>> {
   const { method = "GET", headers = {}, body = null, patienceMs = 5000, reads = 0 } = call;
+  const sentAs = session.peek();
   try {
-    const response = await fetch(at + path, {
+    const response = await fetch((at || homeUrl) + path, {
       method,
       headers: { accept: "application/json", ...sessionHeaders(), ...headers },
       body,
       cache: "no-store",
       signal: AbortSignal.timeout(patienceMs + 500),
     });
-    if (response.status === 401 && path !== tokenPath) begin(null);
+    if (response.status === 401 && path !== tokenPath && sentAs === session.peek()) begin(null);
     const text = await response.text();
     ownReads += reads;
     const value = JSON.parse(text === "" ? "null" : text) as T & { readonly error?: Partial<Record<string, string>> }; // described by the API
     if (response.ok) return { ok: true, value };
-    const { code = "", message = `Cannot do this: HTTP ${String(response.status)}`, hint = "" } = value.error ?? {};
+    const { code = "", message = `The request failed: HTTP ${String(response.status)}`, hint = "" } = value.error ?? {};
     return { ok: false, status: response.status, code, message, hint };
   } catch {
-    return { ok: false, status: 0, code: "UNREACHABLE", message: "Cannot reach the node: it did not answer", hint: "" };
+    return { ok: false, status: 0, code: "UNREACHABLE", message: "The node did not respond", hint: "" };
   }
 }
 
-/** Where to ask a node: nothing for the one that the page came from. */
-export function placeOf({ id, service }: { readonly id: number; readonly service: string }): string {
-  return home === id ? "" : `${location.protocol}//${service}`;
+/** The base URL of a node: empty for the node that served the page, null if the page cannot reach it. */
+export function placeOf({ id, service }: { readonly id: number; readonly service: string }): string | null {
+  if (home === id) return "";
+  return isProxied ? null : `${location.protocol}//${service}`;
+}
+
+/** The message of a failed request, with its hint. */
+export function failureText({ message, hint }: Answer<unknown> & { readonly ok: false }): string {
+  return hint === "" ? message : `${message} (${hint})`;
 }
 
 /** The node that the page came from; null before it has answered. */
@@ -79,7 +95,7 @@ export async function follow(
 ): Promise<void> {
   try {
     const headers = { accept: "text/event-stream", ...sessionHeaders(), ...(seen !== "" && { "last-event-id": seen }) };
-    const { ok, body } = await fetch(at + path, { headers, cache: "no-store", signal });
+    const { ok, body } = await fetch((at || homeUrl) + path, { headers, cache: "no-store", signal });
     if (!ok || body === null) return;
     const reader = body.pipeThrough(new TextDecoderStream()).getReader();
     let rest = "";
@@ -106,6 +122,24 @@ export function signIn(
   return ask(tokenPath, json({ user, password, ttl: "12h" }));
 }
 
+/** Needs no user, so a 401 means that the node requires a client certificate. */
+export function getAuth(): Promise<Answer<{ readonly enabled: boolean; readonly roles: readonly string[] }>> {
+  return ask("/v1/auth");
+}
+
+/** The permissions of the current user; null if access is unrestricted. */
+export async function getPermissions(): Promise<Answer<readonly Permission[] | null>> {
+  const auth = await getAuth();
+  if (!auth.ok) return auth;
+  const { enabled, roles } = auth.value;
+  if (!enabled || roles.includes("root")) return { ok: true, value: null };
+  const answers = await Promise.all(
+    roles.map((role) => ask<{ readonly rights: readonly Permission[] }>(`/v1/roles/${encodeURIComponent(role)}`)),
+  );
+  const value = answers.flatMap((answer) => (answer.ok ? answer.value.rights : []));
+  return answers.find((answer) => !answer.ok) ?? { ok: true, value };
+}
+
 /** Keys and ranges that this page has read: they are not what its reader wants to see as load. */
 export let ownReads = 0;
 
@@ -122,6 +156,7 @@ export async function getNodes(at = base.value): Promise<Answer<NodesAnswer>> {
 
 /** Goes over to the first of the nodes at `services` that answers; false where none does. */
 export async function moveOn(services: readonly string[]): Promise<boolean> {
+  if (isProxied) return false;
   const places = ["", ...services.map((service) => `${location.protocol}//${service}`)].filter(
     (at) => at !== base.value,
   );

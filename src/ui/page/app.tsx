@@ -19,12 +19,12 @@ export function App(): JSX.Element {
   const cluster = view.value;
   if (isSignInNeeded.value) return <SignIn />;
   if (spaceProblem.value !== null) return <MissingSpace />;
-  if (cluster === null) return <p class="opening">{lostSince.value === null ? "Asking the cluster…" : <Cure />}</p>;
-  const invitation = demoAccess.value === "open" ? "Choose one to see more, or to break it" : "Choose one to see more";
+  if (cluster === null) return <p class="opening">{lostSince.value === null ? "Connecting…" : <Cure />}</p>;
+  const invitation = demoAccess.value === "open" ? "Select a node or link to inject faults" : "Select a node for details";
   return (
     <>
       <Header cluster={cluster} />
-      <nav aria-label="Parts of the page">
+      <nav aria-label="Sections">
         <a href="#cluster">Nodes</a>
         <a href="#events">Events</a>
         <a href="#charts">Charts</a>

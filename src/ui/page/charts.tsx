@@ -3,7 +3,7 @@ import type { JSX } from "preact";
 import { useEffect, useRef } from "preact/hooks";
 import uPlot from "uplot";
 import { type Load, loadBetween } from "./load.ts";
-import { latest, moment, sampleAt, samples } from "./state.ts";
+import { latest, lostSince, moment, sampleAt, samples } from "./state.ts";
 import type { Sample } from "./shapes.ts";
 import { compact, duration, integer } from "./texts.ts";
 import { range } from "./timeline.tsx";
@@ -32,7 +32,8 @@ function loadAt(index: number): Load | null {
 const stepsShown = 40;
 
 export function Charts(): JSX.Element {
-  const shown = moment.value === null ? latest.value : (sampleAt(moment.value) ?? null);
+  const live = lostSince.value === null ? latest.value : null;
+  const shown = moment.value === null ? live : (sampleAt(moment.value) ?? null);
   const load = shown === null ? null : loadAt(samples.lastIndexOf(shown));
   const latency = load?.median ?? null;
   const slow = load?.slow ?? null;
@@ -55,9 +56,9 @@ export function Charts(): JSX.Element {
         topMin={10}
       />
       <Chart
-        title="Median latency of puts"
+        title="Median put latency"
         value={latency === null ? "–" : duration(latency)}
-        unit={slow === null ? "no puts" : `99 % under ${duration(slow)}`}
+        unit={load === null ? "no data" : slow === null ? "no puts" : `p99 ${duration(slow)}`}
         series={[({ median }) => median, ({ slow: worst }) => worst]}
         topMin={1}
         format={(ms) => duration(ms).replace(".0", "")}

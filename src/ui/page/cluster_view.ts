@@ -1,7 +1,8 @@
 /** What the page makes of a sample: the state of each node and link, and whether the cluster is healthy. Pure, so that tests can ask it. */
 import type { LinkFault, NodeReply, NodeStatus, Peer, Sample } from "./shapes.ts";
 import * as texts from "./texts.ts";
-import { assess, type Assessment, unavailableText } from "../../lib/cluster_health.ts";
+import { type Alarm, stopsNode } from "../../lib/alarms.ts";
+import { assess, type Assessment, replicating, spareVoters, unavailableText, type Verdict } from "../../lib/cluster_health.ts";
 
 export type NodeState = "leader" | "follower" | "learner" | "candidate" | "stale" | "paused" | "gone" | "removed";
 
@@ -68,7 +69,7 @@ export function viewOf(sample: Sample, silentSince: (id: number) => number | nul
   const voters = newest?.members.voters ?? sample.nodes.map(({ id }) => id);
   const ids = new Set([...voters, ...(newest?.members.learners ?? []), ...(newest?.members.outgoing ?? [])]);
   const replies = sample.nodes.filter(({ id, status }) => ids.has(id) || (status !== null && status.role !== "none"));
-  const nodes = replies.map((reply) => nodeOf(reply, { sample, leading, voters, silentSince }));
+  const nodes = replies.map((reply) => withAlarms(nodeOf(reply, { sample, leading, voters, silentSince }), assessment.alarms));
   const up = assessment.activeVoters.length;
   const quorum = Math.floor(voters.length / 2) + 1;
   const links = linksOf(nodes, sample.demo?.links ?? []);
@@ -84,16 +85,7 @@ export function viewOf(sample: Sample, silentSince: (id: number) => number | nul
     voters,
     quorum,
     up,
-    health: healthOf(assessment, {
-      nodes,
-      leader: isLed ? leading.node_id : null,
-      voters,
-      quorum,
-      up,
-      links,
-      silentSince,
-      at: sample.at,
-    }),
+    health: healthOf(assessment, { nodes, voters, quorum, links, silentSince, at: sample.at }),
     commit: Math.max(0, ...statuses.map(({ commit_index }) => commit_index)),
     revision: Math.max(0, ...statuses.map(({ revision }) => revision)),
   };
@@ -109,11 +101,33 @@ export function silenced(view: ClusterView): ClusterView {
       label: "unreachable",
       status: null,
       peer: null,
-      note: "Does not answer any more.",
+      note: "No longer responds.",
     };
   });
   const links = view.links.map((link) => ({ ...link, isActive: false, rttMs: null }));
   return { ...view, nodes, links, leader: null, up: 0 };
+}
+
+/** Why a local read on the sampled node may return old data; null if the node replicates from a working leader. */
+export function staleReason({ nodes, asked }: Sample): string | null {
+  const { leader, verdict } = assess(nodes.flatMap(({ status }) => status ?? []));
+  if (leader === null || verdict === "no_quorum") return "no leader is reachable";
+  const peer = leader.peers.find(({ id }) => id === asked);
+  if (peer === undefined) return null; // the leader itself, or a node that forwards requests for this space
+  if (peer.state === "snapshot") return `node ${String(asked)} is catching up`;
+  return replicating(leader).includes(asked) ? null : `node ${String(asked)} does not replicate from the leader`;
+}
+
+function withAlarms(node: NodeView, alarms: readonly Alarm[]): NodeView {
+  const own = alarms.filter((alarm) => alarm.node === node.id);
+  if (own.length === 0) return node;
+  const note = own.map(alarmText).join(" ");
+  if (own.some(stopsNode)) return { ...node, state: "removed", label: "out of service", note };
+  return { ...node, note: `${node.note ?? ""} ${note}`.trim() };
+}
+
+function alarmText({ kind, message }: Alarm): string {
+  return `Alarm ${kind}: ${message}.`;
 }
 
 interface Around {
@@ -131,31 +145,31 @@ function nodeOf(reply: NodeReply, { sample, leading, voters, silentSince }: Arou
   if (status === null) {
     const process = sample.demo?.nodes.find((node) => node.id === id)?.state ?? null;
     if (process === "paused")
-      return { ...shared, state: "paused", label: "paused", note: "Its process stands still. Resume it, or heal all." };
+      return { ...shared, state: "paused", label: "paused", note: "The process is suspended." };
     const since = silentSince(id);
-    const heard = peer?.active === true ? " The leader hears it all the same." : "";
+    const heard = peer?.active === true ? " It still responds to the leader." : "";
     const ago = since === null ? "" : ` for ${texts.duration(sample.at - since)}`;
     const why =
       process === "stopped"
         ? since === null
-          ? "Does not run."
-          : `Has not run${ago}.`
-        : `Does not answer at ${service}${ago}: ${reply.reason ?? "no answer"}.`;
+          ? "Not running."
+          : `Stopped${ago}.`
+        : `No response from ${service}${ago}: ${reply.reason ?? "timed out"}.`;
     return { ...shared, state: "gone", label: process === "stopped" ? "stopped" : "unreachable", note: why + heard };
   }
   if (status.removed)
-    return { ...shared, state: "removed", label: "removed", note: "Has left the cluster for good: stop it." };
+    return { ...shared, state: "removed", label: "removed", note: "Removed from the cluster. Stop the process." };
   if (status.role === "leader") return leaderOf(status, leading, shared);
   if (status.role === "candidate" || status.role === "preCandidate") {
-    const hears = leading === null ? "" : ` Leader ${String(leading.node_id)} does not reach it.`;
+    const hears = leading === null ? "" : ` Leader ${String(leading.node_id)} cannot reach it.`;
     const note =
       status.role === "candidate"
-        ? `Asks for votes in term ${String(status.term)}.${hears}`
-        : `Asks whether it could win term ${String(status.term + 1)}.${hears}`;
+        ? `Requesting votes for term ${String(status.term)}.${hears}`
+        : `Requesting pre-votes for term ${String(status.term + 1)}.${hears}`;
     return { ...shared, state: "candidate", label: status.role === "candidate" ? "candidate" : "pre-candidate", note };
   }
   if (status.role === "none")
-    return { ...shared, state: "learner", label: "joining", note: "Does not have the space yet." };
+    return { ...shared, state: "learner", label: "joining", note: "Does not host the space yet." };
   if (!isVoter) return { ...shared, state: "learner", label: "learner", note: null };
   return { ...shared, state: "follower", label: "follower", note: peer === null ? null : troubleOf(peer) };
 }
@@ -168,20 +182,17 @@ function leaderOf(
   if (leading === null || leading.node_id === status.node_id)
     return { ...shared, state: "leader", label: "leader", note: null };
   const own = status.last_index - status.commit_index;
-  const what =
-    own > 0
-      ? `can't commit the ${texts.plural(own, "entry").replace("entrys", "entries")} that only it has`
-      : "can't commit anything";
-  const note = `Still acts as leader of term ${String(status.term)}, and ${what}. Node ${String(leading.node_id)} leads.`;
+  const uncommitted = own > 0 ? ` Uncommitted entries: ${texts.integer(own)}.` : "";
+  const note = `Still acts as leader of term ${String(status.term)}, but node ${String(leading.node_id)} has replaced it.${uncommitted}`;
   return { ...shared, state: "stale", label: "stale leader", note };
 }
 
 function troubleOf({ state, active }: Peer): string | null {
-  if (state === "snapshot") return "Receives a snapshot from the leader.";
+  if (state === "snapshot") return "Receiving a snapshot from the leader.";
   if (state === "reverted") return "Lost entries that it had acknowledged: replace it.";
-  if (state === "refused") return "Runs on another data directory than the cluster knows: replace it.";
+  if (state === "refused") return "Its data directory is not the one that joined the cluster: replace the node.";
   if (state === "unreadable") return "Runs a version that is too old for the next entry: upgrade it.";
-  return active ? null : "Answers here, but the leader does not hear it.";
+  return active ? null : "Responds to clients, but not to the leader.";
 }
 
 function linksOf(nodes: readonly NodeView[], faults: readonly LinkFault[]): readonly LinkView[] {
@@ -219,111 +230,69 @@ function troubleText(fault: LinkFault | null): string {
   if (fault.cut) return "✕ cut";
   const parts = [];
   if (fault.delay_ms > 0) parts.push(`+${texts.integer(fault.delay_ms)} ms`);
-  if (fault.drop > 0) parts.push(`loses ${String(Math.round(fault.drop * 1000) / 10)} %`);
+  if (fault.drop > 0) parts.push(`drops ${String(Math.round(fault.drop * 1000) / 10)} %`);
   return parts.join(" ");
 }
 
-interface Condition extends Pick<ClusterView, "nodes" | "leader" | "voters" | "quorum" | "up" | "links"> {
+interface Condition extends Pick<ClusterView, "nodes" | "voters" | "quorum" | "links"> {
   readonly silentSince: (id: number) => number | null;
   readonly at: number;
 }
 
-/** Puts the verdict of the health model into words. */
-function healthOf({ verdict, alarms, unavailableSpaces }: Assessment<NodeStatus>, condition: Condition): Health {
-  const health = quorumHealth(condition);
-  const problems = alarms.map(({ kind, message }) => `Alarm ${kind}: ${message}.`);
-  if (unavailableSpaces.length > 0) problems.push(`${texts.capital(unavailableText(unavailableSpaces))}.`);
-  const sentence = problems.join(" ");
-  if (verdict === "read_only") return { level: "bad", verdict: "Read-only", sentence };
-  if (verdict !== "degraded" || health.level !== "ok")
-    return { ...health, sentence: `${health.sentence} ${sentence}`.trim() };
-  return { level: "warn", verdict: "Degraded", sentence: sentence || "A member does not respond or cannot replicate." };
+const headings: Readonly<Record<Verdict, Omit<Health, "sentence">>> = {
+  healthy: { level: "ok", verdict: "Healthy" },
+  degraded: { level: "warn", verdict: "Degraded" },
+  read_only: { level: "bad", verdict: "Read-only" },
+  no_leader: { level: "bad", verdict: "No leader" },
+  no_quorum: { level: "bad", verdict: "No quorum" },
+  unreachable: { level: "bad", verdict: "Unreachable" },
+};
+
+/** The verdict of the health model, with an explanation. */
+function healthOf(assessment: Assessment<NodeStatus>, condition: Condition): Health {
+  const { verdict, alarms, unavailableSpaces } = assessment;
+  const sentences = [...explanation(assessment, condition), ...alarms.map(alarmText)];
+  if (unavailableSpaces.length > 0) sentences.push(`${texts.capital(unavailableText(unavailableSpaces))}.`);
+  return { ...headings[verdict], sentence: sentences.join(" ") };
 }
 
-function quorumHealth(condition: Condition): Health {
-  const { nodes, leader, voters, quorum, up } = condition;
-  if (leader === null) return unledHealth(condition);
-  const leads = `Node ${String(leader)} leads`;
-  const spare = up - quorum;
-  const missing = nodes.filter(
-    ({ id, state, peer }) => voters.includes(id) && state !== "leader" && peer?.active !== true,
-  );
-  const behind = nodes.find(({ peer }) => peer?.active === true && peer.state === "snapshot");
-  if (missing.length === 0) {
-    const also = behind === undefined ? "" : ` Node ${String(behind.id)} is catching up.`;
-    if (voters.length === 1)
-      return {
-        level: "ok",
-        verdict: "Working",
-        sentence: `${leads}, alone. If it fails, nothing can be read or written.${also}`,
-      };
-    if (spare === 0)
-      return {
-        level: "warn",
-        verdict: "Working, none to spare",
-        sentence: `${leads}. Both nodes are needed: a third would let one fail.${also}`,
-      };
-    return {
-      level: "ok",
-      verdict: "Healthy",
-      sentence: `${leads}. ${texts.capital(texts.count(spare))} node${spare === 1 ? "" : "s"} can fail and it keeps working.${also}`,
-    };
+function explanation({ verdict, leader, activeVoters }: Assessment<NodeStatus>, condition: Condition): readonly string[] {
+  const { nodes, voters, quorum } = condition;
+  if (verdict === "unreachable") return ["No node that hosts this space responds."];
+  const problems = nodes.flatMap((node) => problemOf(node, leader, condition) ?? []);
+  if (verdict === "no_quorum") {
+    const count = `Active voters: ${String(activeVoters.length)} of ${String(voters.length)}; a quorum is ${String(quorum)}.`;
+    return [count, "Writes and linearizable reads fail.", ...problems];
   }
-  const verdict = spare === 0 ? "Working, none to spare" : `Working, ${texts.count(spare)} to spare`;
-  const next = spare === 0 ? " If another node fails, writes stop." : "";
-  return { level: "warn", verdict, sentence: `${leads}. ${missingText(missing, condition)}${next}` };
+  if (leader === null) return [electionText(condition), ...problems];
+  if (verdict === "read_only") return ["Puts are rejected. Reads and deletes work.", ...problems];
+  const inService = replicating(leader).filter((id) => !voters.includes(id) || activeVoters.includes(id));
+  const spare = spareVoters(leader.members, inService);
+  const tolerance =
+    spare === 0 ? "Writes stop if an active voter fails." : `The cluster tolerates ${texts.plural(spare, "node failure")}.`;
+  return [`Node ${String(leader.node_id)} is the leader.`, ...problems, tolerance];
 }
 
-function missingText(missing: readonly NodeView[], condition: Condition): string {
-  const parts = [true, false].map((answers) => missing.filter(({ status }) => (status !== null) === answers));
-  const sentences = parts.flatMap((part) => {
-    const [first] = part;
-    if (first === undefined) return [];
-    if (part.length === 1) return [oneMissingText(first, condition)];
-    const names = texts.capital(texts.nodes(part.map(({ id }) => id)));
-    if (first.status === null) return [`${names} can't be reached.`];
-    return [`${names} are cut off: they answer, but the leader does not hear them.`];
-  });
-  return sentences.join(" ");
-}
-
-function oneMissingText({ id, state, label, status }: NodeView, { silentSince, at }: Condition): string {
+function problemOf(node: NodeView, leader: NodeStatus | null, { silentSince, at }: Condition): string | null {
+  const { id, state, label, status, peer } = node;
   const name = `Node ${String(id)}`;
-  if (state === "stale")
-    return `${name} is cut off: it still acts as leader of term ${String(status?.term ?? 0)}, and can't commit.`;
-  if (status !== null) return `${name} is cut off: it answers, but the leader does not hear it.`;
-  if (state === "paused") return `${name} is paused.`;
-  if (label === "stopped") return `${name} does not run.`;
-  const since = silentSince(id);
-  return `${name} has not answered${since === null ? "" : ` for ${texts.duration(at - since)}`}.`;
+  if (status === null || state === "removed") {
+    const since = label === "unreachable" ? silentSince(id) : null;
+    return since === null ? `${name} is ${label}.` : `${name} has not responded for ${texts.duration(at - since)}.`;
+  }
+  if (state === "stale") return `${name} is partitioned and still acts as leader of term ${String(status.term)}.`;
+  if (leader === null || peer === null) return null;
+  if (!peer.active) return `${name} is partitioned from the leader.`;
+  if (peer.state === "snapshot") return `${name} is catching up.`;
+  return replicating(leader).includes(id) ? null : `${name} cannot replicate.`;
 }
 
-function unledHealth({ nodes, voters, quorum, links }: Condition): Health {
-  const answering = nodes.filter(({ isVoter, status }) => isVoter && status !== null);
-  const silent = nodes.filter(({ isVoter, status }) => isVoter && status === null).map(({ id }) => id);
-  const numbers = `${String(answering.length)} of ${String(voters.length)} nodes ${answering.length === 1 ? "answers" : "answer"}, ${String(quorum)} are needed`;
-  if (answering.length < quorum) {
-    const paused = nodes.some(({ state }) => state === "paused");
-    const cure = `${paused ? "Resume" : "Start"} ${texts.nodes(silent, "or")}.`;
-    return {
-      level: "bad",
-      verdict: "Stopped: no quorum",
-      sentence: `${numbers}. Nothing can be written or safely read. ${cure}`,
-    };
-  }
-  if (!hasConnectedQuorum(answering, links, quorum)) {
-    return {
-      level: "bad",
-      verdict: "Stopped: cut apart",
-      sentence: "No majority of the nodes can reach each other, so none can lead. Heal the links.",
-    };
-  }
-  const candidate = answering.find(({ state }) => state === "candidate");
-  const who =
-    candidate === undefined
-      ? "The nodes wait for the old leader to be missed."
-      : `Node ${String(candidate.id)} wants to lead and needs ${String(quorum)} of ${String(voters.length)} votes.`;
-  return { level: "warn", verdict: "Electing a leader", sentence: `${who} Writes wait.` };
+function electionText({ nodes, voters, quorum, links }: Condition): string {
+  const responding = nodes.filter(({ isVoter, status }) => isVoter && status !== null);
+  if (!hasConnectedQuorum(responding, links, quorum)) return "No majority of the voters is connected. Heal the links.";
+  const candidate = responding.find(({ state }) => state === "candidate");
+  if (candidate === undefined) return "The followers are waiting for the election timeout.";
+  return `Node ${String(candidate.id)} is campaigning and needs ${String(quorum)} of ${String(voters.length)} votes.`;
 }
 
 /** Whether some node reaches enough others to win an election. */

@@ -84,12 +84,8 @@ const logKinds: Readonly<Record<keyof (typeof topics)["log"], "step" | "news">> 
 const steps = new Set<string>(
   Object.keys(logKinds).filter((kind) => logKinds[kind as keyof typeof logKinds] === "step"),
 );
-const news = [
-  "election",
-  "members",
-  "peers",
-  "faults",
-  "node",
+const rareTopics: readonly Topic[] = ["election", "members", "peers", "faults", "node"];
+const news = [...rareTopics,
   ...Object.keys(logKinds).filter((kind) => !steps.has(kind)),
 ];
 
@@ -147,19 +143,19 @@ async function listenTo(node: number, service: string): Promise<void> {
     const stopWatching = wanted.subscribe((next) => {
       if (next !== now) changed.abort();
     });
-    if (now !== null && !isSignInNeeded.value)
-      await follow(now, {
-        at: placeOf({ id: node, service }),
-        seen,
-        signal: changed.signal,
-        take: (data) => {
-          const event = JSON.parse(data) as Partial<EventJson>; // described by the API
-          if (event.id === undefined) return; // it tells that others are missing
-          if (changed.signal.aborted) return;
-          seen = event.id;
-          gather(event as EventJson);
-        },
-      });
+    const at = placeOf({ id: node, service });
+    if (now !== null && at !== null && !isSignInNeeded.value) {
+      const stream = { at, seen, signal: changed.signal };
+      const take = (data: string): void => {
+        const event = JSON.parse(data) as Partial<EventJson>; // described by the API
+        if (event.id === undefined || changed.signal.aborted) return; // a gap notice has no id
+        seen = event.id;
+        gather(event as EventJson);
+      };
+      // Commits can fill the whole backlog of the live stream, so earlier elections need their own request.
+      await follow(pathInSpace(`events?follow=false&kinds=${rareTopics.join()}`), { ...stream, take });
+      await follow(now, { ...stream, take });
+    }
     await pause(now === null ? Infinity : 1000, changed.signal);
     stopWatching();
   } while (latest.value?.nodes.some((known) => known.service === service) !== false);
@@ -235,7 +231,12 @@ function show(): void {
   const each = new Map([...happenings.value, ...gathered].map((event) => [event.key, event]));
   const all = [...each.values()].sort((a, b) => a.at - b.at);
   gathered = [];
-  happenings.value = withoutRepetition(withoutEchoes(all)).slice(-keptMax);
+  const distinct = withoutRepetition(withoutEchoes(all));
+  // Log events have their own limit, so that write load does not evict elections.
+  const newest = (isLog: boolean): readonly Happening[] =>
+    distinct.filter(({ topic }) => (topic === "log") === isLog).slice(-keptMax);
+  const kept = new Set([...newest(true), ...newest(false)]);
+  happenings.value = distinct.filter((event) => kept.has(event));
 }
 
 /** All nodes tell of the same fault or member: one line is enough. */

@@ -28,7 +28,7 @@ export function Header({ cluster }: { readonly cluster: ClusterView }): JSX.Elem
         <span>proa {version}</span>
         <SpaceChoice />
         <span class="grow" />
-        <label class="switch" title="1 to 9 choose a node, P pauses, / finds a key">
+        <label class="switch" title="1 to 9 select a node, P pauses, / finds a key">
           <input type="checkbox" checked={shortcutsAreOn.value} onChange={toggleShortcuts} /> single-key shortcuts
         </label>
         {session.value !== null && (
@@ -75,7 +75,7 @@ export function Header({ cluster }: { readonly cluster: ClusterView }): JSX.Elem
   );
 }
 
-const lost = { level: "bad", verdict: "No node answers", sentence: "" } as const;
+const lost = { level: "bad", verdict: "Unreachable", sentence: "" } as const;
 
 /** A box for each voter: those left of the line are needed, those right of it are spare. */
 function Quorum({ cluster }: { readonly cluster: ClusterView }): JSX.Element {
@@ -88,7 +88,7 @@ function Quorum({ cluster }: { readonly cluster: ClusterView }): JSX.Element {
           <i key={id} class={`${at < up ? "on" : ""} ${at === quorum ? "first" : ""}`} />
         ))}
       </span>
-      {spare < 0 ? `${String(-spare)} missing` : `${String(spare)} to spare`}
+      {spare < 0 ? `${String(-spare)} missing` : `${String(spare)} spare`}
     </>
   );
 }
@@ -96,6 +96,6 @@ function Quorum({ cluster }: { readonly cluster: ClusterView }): JSX.Element {
 function throughText(): string {
   if (lostSince.value !== null) return "Not connected";
   const sample = latest.value;
-  if (moment.value !== null) return `As it was at ${clock(moment.value, { millis: false })}`;
-  return `Live through node ${String(sample?.asked ?? "")}${base.value === "" ? "" : ", after another was lost"}`;
+  if (moment.value !== null) return `Paused at ${clock(moment.value, { millis: false })}`;
+  return `Connected to node ${String(sample?.asked ?? "")}${base.value === "" ? "" : " after failover"}`;
 }

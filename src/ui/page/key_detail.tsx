@@ -5,6 +5,7 @@ import { useEffect } from "preact/hooks";
 import * as api from "./api.ts";
 import { type Bytes, bytesOfText, hexDump, packed, shownText, textOf, unpacked, valueOf } from "./bytes.ts";
 import { fetchLeases, leaseEnds, refresh, rows } from "./key_state.ts";
+import { withLineEndings } from "./line_endings.ts";
 import type { KeyItem, Version } from "./shapes.ts";
 import { space } from "./space.ts";
 import { samples } from "./state.ts";
@@ -25,6 +26,10 @@ const history = signal<{ readonly key: Bytes; readonly versions: readonly Versio
 /** Whether edits and deletes are refused when the key has changed since it was shown. */
 const isGuarded = signal(true);
 const problem = signal<string | null>(null);
+/** Why the last attempt to read the selected key failed. */
+const readProblem = signal<string | null>(null);
+/** The deleted version that could not be restored because its lease has ended. */
+const orphaned = signal<Version | null>(null);
 
 /** Goes to another space, where no key is chosen yet. */
 export function leaveKey(): void {
@@ -42,11 +47,10 @@ export function startPut(): void {
 export function KeyDetail({ isLed }: { readonly isLed: boolean }): JSX.Element {
   const chosen = chosenKey.value;
   const key = chosen?.key ?? null;
-  const now = rows.value.find((row) => row.kind === "key" && row.key === key);
-  const revision = now?.kind === "key" ? now.item.mod_revision : null;
+  // The key can change while its folder is closed, so every listing reloads it.
   useEffect(() => {
     if (key !== null) void loadHistory(key);
-  }, [key, revision]);
+  }, [key, rows.value]);
   useEffect(() => {
     mode.value = "view";
     problem.value = null;
@@ -59,13 +63,18 @@ export function KeyDetail({ isLed }: { readonly isLed: boolean }): JSX.Element {
       </div>
     );
   }
-  if (key === null) return <div class="one dim small">Choose a key to see its value and its history.</div>;
+  if (key === null) return <div class="one dim small">Select a key to see its value and history.</div>;
   const newest = history.value?.key === key ? history.value.versions[0] : undefined;
   return (
     <div class="one">
       <h3 class="mono">{shownText(key)}</h3>
-      {!isLed && <p class="small warning">! The value is as this node knows it. Writing waits for a leader.</p>}
-      {newest === undefined ? <p class="dim small">Reading…</p> : <Current name={key} version={newest} isLed={isLed} />}
+      {!isLed && <p class="small warning">Writes are disabled until a leader is elected.</p>}
+      {readProblem.value !== null && <p class="small error">{readProblem.value}</p>}
+      {newest === undefined ? (
+        <p class="dim small">{history.value?.key === key ? "The key does not exist." : "Loading…"}</p>
+      ) : (
+        <Current name={key} version={newest} isLed={isLed} />
+      )}
       <History name={key} />
     </div>
   );
@@ -90,27 +99,15 @@ function Current({
           isGuarded.value = !isGuarded.value;
         }}
       />
-      only if still at {integer((begun ?? version).mod_revision)}
+      only if still at revision {integer((begun ?? version).mod_revision)}
     </label>
   );
   if (begun !== null) return <KeyForm edited={{ key: name, version: begun }} guard={guard} />;
-  if (version.deleted === true) {
-    return (
-      <>
-        <p class="dim">Deleted at revision {integer(version.mod_revision)}.</p>
-        <div class="row">
-          <button type="button" onClick={startPut}>
-            Put a key
-          </button>
-        </div>
-      </>
-    );
-  }
+  if (version.deleted === true) return <Deleted name={name} revision={version.mod_revision} />;
   const remove = async (): Promise<void> => {
     const answer = await api.deleteKey(name, isGuarded.value ? version.mod_revision : undefined);
     problem.value = answer.ok ? null : explained(answer);
     await refresh();
-    if (answer.ok) await loadHistory(name);
   };
   return (
     <>
@@ -146,6 +143,35 @@ function Current({
   );
 }
 
+/** Offers to write the previous version again, unless the key has been created since. */
+function Deleted({ name, revision }: { readonly name: Bytes; readonly revision: number }): JSX.Element {
+  const previous = history.value?.versions[1];
+  const isOrphaned = orphaned.value === previous;
+  const restore = async (version: Version): Promise<void> => {
+    const lease = isOrphaned ? 0 : (version.lease ?? 0);
+    const answer = await api.putKey(name, valueOf(version), { expected: null, hold: lease === 0 ? null : { lease } });
+    if (!answer.ok && answer.code === "LEASE_NOT_FOUND") orphaned.value = version;
+    else problem.value = answer.ok ? null : explained(answer);
+    await refresh();
+  };
+  return (
+    <>
+      <p class="dim">Deleted at revision {integer(revision)}.</p>
+      {isOrphaned && <p class="small warning">The key's lease has ended. Without a lease, the key will not expire.</p>}
+      <div class="row">
+        {previous === undefined ? (
+          <span class="dim small">The previous value has been compacted.</span>
+        ) : (
+          <button type="button" class="main" onClick={() => void restore(previous)}>
+            {isOrphaned ? "Restore without a lease" : "Undo delete"}
+          </button>
+        )}
+      </div>
+      <Problem />
+    </>
+  );
+}
+
 function Problem(): JSX.Element | null {
   return problem.value === null ? null : (
     <p class="small error" role="alert">
@@ -156,8 +182,8 @@ function Problem(): JSX.Element | null {
 
 function explained(answer: api.Answer<unknown> & { readonly ok: false }): string {
   if (answer.code === "PRECONDITION_FAILED")
-    return "Nothing was changed: the key is at another revision by now. Look at it, and do it again.";
-  return answer.message;
+    return "Nothing was changed: another client modified the key. Review the current value and try again.";
+  return api.failureText(answer);
 }
 
 function Value({ version }: { readonly version: Version }): JSX.Element {
@@ -181,10 +207,10 @@ function Value({ version }: { readonly version: Version }): JSX.Element {
       {(!isText || value.length > shownBytesMax) && (
         <p class="small dim row">
           {sizeText(value.length)}
-          {isText ? "" : ", no text"}
+          {isText ? "" : ", binary"}
           {value.length > shownBytesMax ? `; the first ${sizeText(shownBytesMax)} are shown` : ""}
           <button type="button" class="chip" onClick={save}>
-            Save as a file
+            Download
           </button>
         </p>
       )}
@@ -193,10 +219,10 @@ function Value({ version }: { readonly version: Version }): JSX.Element {
 }
 
 function leaseText(lease: number): string {
-  if (lease === 0) return "none, stays until deleted";
+  if (lease === 0) return "none";
   const end = leaseEnds.value.get(lease);
-  if (end === undefined) return `lease ${String(lease)}`;
-  return `deleted in ${duration(Math.max(0, Math.ceil((end - Date.now()) / 1000) * 1000)).replace(".0", "")} unless renewed`;
+  if (end === undefined || end <= Date.now()) return `lease ${String(lease)}`;
+  return `expires in ${duration(Math.max(0, Math.ceil((end - Date.now()) / 1000) * 1000)).replace(".0", "")} unless renewed`;
 }
 
 function History({ name }: { readonly name: Bytes }): JSX.Element | null {
@@ -234,14 +260,29 @@ function timeOf(revision: number): string {
 
 async function loadHistory(key: Bytes, below: number | null = null): Promise<void> {
   const { value: asked } = space;
-  const [answer] = await Promise.all([api.getHistory(key, historyPage, below), fetchLeases()]);
-  if (asked !== space.value) return;
-  if (!answer.ok) {
-    problem.value = answer.message;
-    return;
+  const isWanted = (): boolean => asked === space.value && key === chosenKey.value?.key;
+  if (below === null && history.value?.key === key) {
+    // A listing omits the values, which may be large.
+    const listed = await api.listKeys({ start: key, end: `${key}\0`, limit: 1 });
+    if (!isWanted()) return;
+    if (listed.ok && isShown(listed.value.kvs[0])) {
+      readProblem.value = null;
+      return;
+    }
   }
+  const answer = await api.getHistory(key, historyPage, below);
+  if (!isWanted()) return;
+  readProblem.value = answer.ok ? null : `The value could not be refreshed. ${answer.message}`;
+  if (!answer.ok) return;
+  const newest = answer.value.versions[0];
+  if ((newest?.lease ?? 0) !== 0) void fetchLeases();
+  if (below === null && history.value?.key === key && isShown(newest)) return; // keeps the older pages
   const before = below === null ? [] : (history.value?.versions ?? []);
   history.value = { key, versions: [...before, ...answer.value.versions], more: answer.value.more };
+}
+
+function isShown(version: Version | undefined): boolean {
+  return version !== undefined && version.mod_revision === history.value?.versions[0]?.mod_revision;
 }
 
 type Encoding = "text" | "base64" | "file";
@@ -251,29 +292,16 @@ interface Edited {
   readonly version: Version;
 }
 
-/** Puts a new key, or another value of one that is there. */
+const encodingChosen = signal<Encoding | null>(null);
+
+/** Puts a new key, or edits an existing one. */
 export function KeyForm({ edited, guard }: { readonly edited?: Edited; readonly guard?: JSX.Element }): JSX.Element {
   const value = edited === undefined ? new Uint8Array() : valueOf(edited.version);
   const text = textOf(value);
-  const encoding = text === null ? "base64" : "text";
-  return <FormFields edited={edited} guard={guard} initial={{ encoding, text: text ?? btoa(packed(value)) }} />;
-}
-
-const encodingChosen = signal<Encoding | null>(null);
-
-function FormFields({
-  edited,
-  guard,
-  initial,
-}: {
-  readonly edited: Edited | undefined;
-  readonly guard: JSX.Element | undefined;
-  readonly initial: { readonly encoding: Encoding; readonly text: string };
-}): JSX.Element {
   useEffect(() => {
     encodingChosen.value = null;
   }, [edited?.key]);
-  const encoding = encodingChosen.value ?? initial.encoding;
+  const encoding = encodingChosen.value ?? (text === null ? "base64" : "text");
   const lease = edited?.version.lease ?? 0;
   const send = async (event: SubmitEvent): Promise<void> => {
     event.preventDefault();
@@ -299,14 +327,14 @@ function FormFields({
             rows={3}
             spellcheck={false}
             class="mono"
-            defaultValue={edited === undefined ? "" : initial.text}
+            defaultValue={encoding === "text" ? (text ?? "") : btoa(packed(value))}
             placeholder={edited === undefined ? "hello" : ""}
           />
         )}
       </label>
       <div class="row">
         <label>
-          Given as
+          Encoding
           <select
             value={encoding}
             onChange={(event) => {
@@ -315,17 +343,17 @@ function FormFields({
           >
             <option value="text">text</option>
             <option value="base64">base64</option>
-            <option value="file">a file</option>
+            <option value="file">file</option>
           </select>
         </label>
         <label>
-          Delete after
+          TTL
           <input
             name="ttl"
             size={8}
             autocomplete="off"
-            placeholder={lease === 0 ? "never" : "as now"}
-            title="A time such as 30s, 5m or 12h; nothing: it stays"
+            placeholder={lease === 0 ? "none" : "unchanged"}
+            title="Time to live, such as 30s, 5m or 12h"
           />
         </label>
       </div>
@@ -343,7 +371,7 @@ function FormFields({
         )}
         {guard ?? (
           <label class="small row">
-            <input type="checkbox" name="absent" /> only if there is none
+            <input type="checkbox" name="absent" /> only if absent
           </label>
         )}
       </div>
@@ -361,8 +389,8 @@ async function put(
     const found = form.get(name);
     return typeof found === "string" ? found : "";
   };
-  const value = await valueIn(form, encoding);
-  if (value === null) return "Cannot read the value: it is not base64";
+  const value = await valueIn(form, encoding, (edited && textOf(valueOf(edited.version))) ?? "");
+  if (value === null) return "The value is not valid base64";
   const key = edited?.key ?? bytesOfText(field("key"));
   const ttl = field("ttl").trim();
   const lease = edited?.version.lease ?? 0;
@@ -378,7 +406,7 @@ async function put(
   const answer = await api.putKey(key, value, { expected, hold });
   if (!answer.ok)
     return edited === undefined && answer.code === "PRECONDITION_FAILED"
-      ? "Nothing was changed: there is such a key"
+      ? "Nothing was changed: the key already exists"
       : explained(answer);
   await refresh();
   mode.value = "view";
@@ -387,12 +415,11 @@ async function put(
   return null;
 }
 
-async function valueIn(form: FormData, encoding: Encoding): Promise<Uint8Array<ArrayBuffer> | null> {
+async function valueIn(form: FormData, encoding: Encoding, original: string): Promise<Uint8Array<ArrayBuffer> | null> {
   const file = form.get("file");
   if (encoding === "file") return file instanceof File ? new Uint8Array(await file.arrayBuffer()) : null;
   const text = form.get("value");
-  // Forms send line ends as Windows has them.
-  const typed = typeof text === "string" ? text.replaceAll("\r\n", "\n") : "";
+  const typed = typeof text === "string" ? withLineEndings(text, original) : "";
   if (encoding === "text") return unpacked(bytesOfText(typed));
   try {
     return unpacked(atob(typed.replaceAll(/\s/g, "")));

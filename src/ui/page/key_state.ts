@@ -3,7 +3,8 @@ import { effect, signal } from "@preact/signals";
 import * as api from "./api.ts";
 import { afterPrefix, type Bytes, bytesOfText, shownText, textOf, valueOf } from "./bytes.ts";
 import { type Entry, type Level, levelBelow, type Source, sourceOf } from "./key_levels.ts";
-import type { KeyItem } from "./shapes.ts";
+import { limitedTo, readableRanges } from "./key_ranges.ts";
+import type { KeyItem, Permission } from "./shapes.ts";
 import { space } from "./space.ts";
 import { isBusy, latest } from "./state.ts";
 import { bytes as sizeText } from "./texts.ts";
@@ -25,6 +26,12 @@ export const listedRevision = signal<number | null>(null);
 /** Only keys that begin with this. */
 export const wantedPrefix = signal<Bytes>("");
 export const listProblem = signal<string | null>(null);
+/** Why the values of the listed keys could not be read. */
+export const previewProblem = signal<string | null>(null);
+/** The user's permissions; null if access is unrestricted. */
+export const permissions = signal<readonly Permission[] | null>(null);
+/** When the permissions were read, on the clock of `performance.now()`. */
+let permissionsAt = -Infinity;
 
 /** So many keys are fetched as a whole; of more, each open folder is fetched by itself. */
 const wholeMax = 1000;
@@ -60,6 +67,8 @@ export function findPrefix(text: Bytes): void {
 export function forgetKeys(): void {
   for (const known of [toggled, wantedEntries, changes]) known.clear();
   revisionAtStart = null;
+  permissions.value = previewProblem.value = null;
+  permissionsAt = -Infinity;
   rows.value = [];
   listedRevision.value = null;
   listProblem.value = null;
@@ -79,7 +88,8 @@ export function watchKeys(): () => void {
   return effect(() => {
     const revision = Math.max(0, ...(latest.value?.nodes.map(({ status }) => status?.revision ?? 0) ?? []));
     if (latest.value === null || document.hidden) return;
-    if (performance.now() < dueAt || revision === listedRevision.peek()) return;
+    // Permissions and leases change without a new revision.
+    if (performance.now() < dueAt + (revision === listedRevision.peek() ? refreshSlowlyMs : 0)) return;
     const startedAt = performance.now();
     dueAt = Infinity;
     void refresh().finally(() => {
@@ -100,12 +110,15 @@ export async function refresh(): Promise<void> {
   const number = ++newestRefresh;
   const prefix = wantedPrefix.value;
   let revision = 0;
-  const source: Source = async (range) => {
+  const unlimited: Source = async (range) => {
     const answer = await api.listKeys(range);
-    if (!answer.ok) throw new Error(answer.message);
+    if (!answer.ok) throw new Error(api.failureText(answer));
     revision = Math.max(revision, answer.value.revision);
     return answer.value;
   };
+  await refreshPermissions();
+  const granted = permissions.value;
+  const source = granted === null ? unlimited : limitedTo(readableRanges(granted, space.value), unlimited);
   try {
     const first = mayBeWhole(prefix)
       ? await source({ start: prefix, end: afterPrefix(prefix), limit: wholeMax })
@@ -115,7 +128,7 @@ export async function refresh(): Promise<void> {
     const found: Row[] = [];
     await addLevel(found, { path: prefix, depth: 0, source: isWhole ? sourceOf(first.kvs) : source, isOpenAtFirst });
     if (number !== newestRefresh) return;
-    noteChanges(found, revision);
+    if (revision > 0) noteChanges(found, revision); // 0: the user may read nothing under this prefix
     rows.value = found;
     listedRevision.value = revision;
     listProblem.value = null;
@@ -124,9 +137,17 @@ export async function refresh(): Promise<void> {
   }
 }
 
+/** Keeps the known permissions if they cannot be read, as during an election. */
+async function refreshPermissions(): Promise<void> {
+  if (performance.now() < permissionsAt + refreshSlowlyMs) return;
+  const answer = await api.getPermissions();
+  permissionsAt = performance.now();
+  if (answer.ok) permissions.value = answer.value;
+}
+
 /** Whether it is worth asking for all keys that begin with `prefix`. */
 function mayBeWhole(prefix: Bytes): boolean {
-  return prefix !== "" || keyCount() <= wholeMax;
+  return prefix !== "" || permissions.value !== null || keyCount() <= wholeMax;
 }
 
 interface Below {
@@ -179,24 +200,28 @@ export const leaseEnds = signal<ReadonlyMap<number, number>>(new Map());
 const previewLetters = 200;
 const previewsMax = 2000;
 let isFetching = false;
+/** The rows that came into view during a fetch. */
+let queued: readonly Row[] | null = null;
+let leasesAt = -Infinity;
 
 /** Fetches what the rows in sight lack. */
 export async function fetchPreviews(inSight: readonly Row[]): Promise<void> {
+  queued = isFetching ? inSight : null;
   if (isFetching) return;
   const keys = inSight.flatMap((row) => (row.kind === "key" ? [row] : []));
   const missing = keys.filter(({ key, item }) => previews.value.get(key)?.revision !== item.mod_revision).slice(0, 50);
-  const leased = keys.some(
-    ({ item }) => item.lease !== undefined && item.lease !== 0 && !leaseEnds.value.has(item.lease),
-  );
+  const leased = performance.now() > leasesAt + refreshEveryMs && keys.some(({ item }) => (item.lease ?? 0) !== 0);
   if (missing.length === 0 && !leased) return;
   isFetching = true;
   await Promise.all([missing.length === 0 ? null : fetchValues(missing), leased ? fetchLeases() : null]);
   isFetching = false;
+  if (queued !== null) await fetchPreviews(queued);
 }
 
 async function fetchValues(missing: readonly (Row & { readonly kind: "key" })[]): Promise<void> {
   const asked = space.value;
   const answer = await api.getValues(missing.map(({ key }) => key));
+  previewProblem.value = answer.ok ? null : api.failureText(answer);
   if (!answer.ok || asked !== space.value) return;
   const known = new Map(previews.value.size > previewsMax ? [] : previews.value);
   answer.value.results.forEach((result, at) => {
@@ -210,12 +235,13 @@ async function fetchValues(missing: readonly (Row & { readonly kind: "key" })[])
 function preview(item: KeyItem): string {
   const value = valueOf(item);
   const text = textOf(value);
-  return text === null ? `${sizeText(value.length)}, no text` : shownText(bytesOfText(text.slice(0, previewLetters)));
+  return text === null ? `${sizeText(value.length)}, binary` : shownText(bytesOfText(text.slice(0, previewLetters)));
 }
 
 export async function fetchLeases(): Promise<void> {
   const asked = space.value;
   const answer = await api.getLeases();
+  leasesAt = performance.now();
   if (!answer.ok || asked !== space.value) return;
   leaseEnds.value = new Map(answer.value.leases.map(({ id, remaining_ms: left }) => [id, Date.now() + left]));
 }

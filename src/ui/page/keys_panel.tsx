@@ -6,7 +6,7 @@ import { type Bytes, bytesOfText, shownText } from "./bytes.ts";
 import { chosenKey, KeyDetail, KeyForm, leaveKey, startPut } from "./key_detail.tsx";
 import * as keys from "./key_state.ts";
 import { space } from "./space.ts";
-import { latest, view } from "./state.ts";
+import { latest, staleness, view } from "./state.ts";
 import { duration, integer, plural, spaceFlag } from "./texts.ts";
 
 const rowHeight = 28;
@@ -30,18 +30,23 @@ export function KeysPanel(): JSX.Element {
   }, [space.value]);
   const count = Math.max(keys.keyCount(), keys.rows.value.filter(({ kind }) => kind === "key").length);
   const revision = keys.listedRevision.value;
-  const isEmpty = revision !== null && count === 0 && keys.rows.value.length === 0 && keys.wantedPrefix.value === "";
+  const isLimited = keys.permissions.value !== null;
+  const isUnfiltered = keys.wantedPrefix.value === "" && chosenKey.value === null;
+  const isEmpty = revision !== null && count === 0 && keys.rows.value.length === 0 && isUnfiltered;
+  const summary = isLimited ? "that you may read" : `${plural(count, "key")} at revision ${integer(revision)}`;
+  const problem = keys.listProblem.value ?? keys.previewProblem.value;
   return (
     <section id="keys" class="panel" aria-label="Keys">
       <div class="head">
         <h2>Keys</h2>
         <span class="dim">
-          {revision === null ? "" : isEmpty ? "none yet" : `${plural(count, "key")} at revision ${integer(revision)}`}
+          {revision === null ? "" : isEmpty ? "none yet" : summary}
         </span>
         <span class="grow" />
         <input
           id="find"
           type="search"
+          defaultValue={shownText(keys.wantedPrefix.peek())}
           placeholder="Find by prefix"
           aria-label="Find keys by prefix"
           autocomplete="off"
@@ -55,9 +60,12 @@ export function KeysPanel(): JSX.Element {
           Put a key
         </button>
       </div>
-      {keys.listProblem.value !== null && (
+      {staleness.value !== null && (
+        <p class="small warning inset">Keys and values may be stale: {staleness.value}.</p>
+      )}
+      {staleness.value === null && problem !== null && (
         <p class="small error inset" role="alert">
-          {keys.listProblem.value}
+          {problem}
         </p>
       )}
       {isEmpty ? (
@@ -83,7 +91,7 @@ function Tree(): JSX.Element {
   const rows = keys.rows.value;
   const first = Math.max(0, Math.floor(scrolled.value / rowHeight) - margin);
   const inSight = rows.slice(first, first + Math.ceil(boxHeight / rowHeight) + 2 * margin);
-  useEffect(() => void keys.fetchPreviews(inSight), [inSight.map(nameOf).join("\n"), keys.listedRevision.value]);
+  useEffect(() => void keys.fetchPreviews(inSight), [rows, first]);
   const move = (to: number): void => {
     const place = Math.min(rows.length - 1, Math.max(0, to));
     active.value = place;
@@ -140,7 +148,7 @@ function Tree(): JSX.Element {
           </div>
         </div>
         {rows.length === 0 && keys.listedRevision.value !== null && (
-          <p class="dim small nothing">No key begins with that.</p>
+          <p class="dim small nothing">No matching keys.</p>
         )}
       </div>
     </div>
@@ -213,7 +221,7 @@ function RowLine({
       <span class="mono name" style={indent} title={shownText(row.key)}>
         {lastPart(row.key)}
       </span>
-      <span class="mono dim">{preview?.text ?? ""}</span>
+      <span class="mono dim">{preview?.revision === row.item.mod_revision ? preview.text : "…"}</span>
       <span class="num revision">{integer(row.item.mod_revision)}</span>
       <span class="lease small">{isNew ? <b>{Math.floor(ago / 1000)} s ago</b> : leaseText(row.item.lease, now)}</span>
     </div>
@@ -229,7 +237,7 @@ function lastPart(key: Bytes): string {
 function leaseText(lease: number | undefined, now: number): string {
   if (lease === undefined || lease === 0) return "";
   const end = keys.leaseEnds.value.get(lease);
-  return end === undefined
+  return end === undefined || end - now < 1000
     ? "has a lease"
     : `${duration(Math.max(0, Math.round((end - now) / 1000) * 1000)).replace(".0", "")} left`;
 }

@@ -6,6 +6,7 @@ import type { ClusterView } from "./cluster_view.ts";
 import { CommandLine } from "./command_line.tsx";
 import { Badge } from "./node_table.tsx";
 import { defaultSpace } from "./space.ts";
+import { knownServices } from "./state.ts";
 import { list } from "./texts.ts";
 
 interface Plan {
@@ -32,7 +33,7 @@ function SpaceMembers({ cluster: { space, nodes, quorum, voters } }: { readonly 
       <div class="head">
         <h2>Members of {space}</h2>
         <span class="dim small">
-          {quorum} of {voters.length} votes decide
+          {quorum} of {voters.length} voters form a quorum
         </span>
       </div>
       <ul class="members">
@@ -45,7 +46,7 @@ function SpaceMembers({ cluster: { space, nodes, quorum, voters } }: { readonly 
         ))}
       </ul>
       <p class="row small inset">
-        <span>They are chosen among the nodes of the cluster with</span>
+        <span>Change the voters with</span>
         <CommandLine text={`proa space set ${space} --voters ${voters.join()}`} />
       </p>
     </section>
@@ -61,7 +62,7 @@ function ClusterMembers({ cluster }: { readonly cluster: ClusterView }): JSX.Ele
       <div class="head">
         <h2>Members</h2>
         <span class="dim small">
-          {cluster.quorum} of {cluster.voters.length} votes decide
+          {cluster.quorum} of {cluster.voters.length} voters form a quorum
         </span>
         <span class="grow" />
         <button
@@ -82,7 +83,7 @@ function ClusterMembers({ cluster }: { readonly cluster: ClusterView }): JSX.Ele
             <span>{isVoter ? "voter" : "learner"}</span>
             <span class="mono dim">
               {service}
-              {servers.has(id) && `, replicates at ${servers.get(id)?.replicate ?? ""}`}
+              {servers.has(id) && `, peer address ${servers.get(id)?.replicate ?? ""}`}
             </span>
             <span class="row">
               {!isVoter && (
@@ -111,7 +112,7 @@ function ClusterMembers({ cluster }: { readonly cluster: ClusterView }): JSX.Ele
       {plan.value !== null && <PlanNotice plan={plan.value} />}
       {nextStep.value !== null && (
         <p class="row small inset">
-          <span>It is a learner now. Start it on its machine, then promote it:</span>
+          <span>The node was added as a learner. Start it on its host, then promote it:</span>
           <CommandLine text={nextStep.value} />
         </p>
       )}
@@ -137,7 +138,7 @@ async function carryOut({ change }: Plan): Promise<void> {
   plan.value = null;
   isAdding.value = false;
   if ("add" in change)
-    nextStep.value = `proa node start --id ${String(change.add.id)} --join ${location.host} --data ./n${String(change.add.id)}`;
+    nextStep.value = `proa node start --id ${String(change.add.id)} --join ${knownServices()[0] ?? location.host} --data ./n${String(change.add.id)}`;
 }
 
 function PlanNotice({ plan: shown }: { readonly plan: Plan }): JSX.Element {
@@ -146,12 +147,12 @@ function PlanNotice({ plan: shown }: { readonly plan: Plan }): JSX.Element {
     <div class="plan" role="status">
       <p class="row small">
         <CommandLine text={command} />
-        {outcome.ok ? <span>{effectText(outcome.value)}</span> : <span class="error">{outcome.message}</span>}
+        {outcome.ok ? <span>{effectText(outcome.value)}</span> : <span class="error">{api.failureText(outcome)}</span>}
       </p>
       <div class="row">
         {outcome.ok && (
           <button type="button" class="main" disabled={isBusy.value} onClick={() => void carryOut(shown)}>
-            {isBusy.value ? "Under way…" : "Do it"}
+            {isBusy.value ? "Applying…" : "Apply"}
           </button>
         )}
         <button
@@ -160,7 +161,7 @@ function PlanNotice({ plan: shown }: { readonly plan: Plan }): JSX.Element {
             plan.value = null;
           }}
         >
-          Leave it
+          Cancel
         </button>
       </div>
     </div>
@@ -169,10 +170,10 @@ function PlanNotice({ plan: shown }: { readonly plan: Plan }): JSX.Element {
 
 function effectText({ before, after }: api.MemberOutcome): string {
   const quorum = (voters: readonly number[]): string =>
-    `${String(Math.floor(voters.length / 2) + 1)} of ${String(voters.length)} votes decide`;
+    `${String(Math.floor(voters.length / 2) + 1)} of ${String(voters.length)} voters form a quorum`;
   if (before.voters.join() === after.voters.join())
     return `Learners will be ${list(after.learners)}. Voters stay ${list(after.voters)}.`;
-  return `Voters will be ${list(after.voters)} in place of ${list(before.voters)}: ${quorum(after.voters)}.`;
+  return `Voters will be ${list(after.voters)} instead of ${list(before.voters)}: ${quorum(after.voters)}.`;
 }
 
 function AddForm({ taken }: { readonly taken: readonly number[] }): JSX.Element {
@@ -197,17 +198,17 @@ function AddForm({ taken }: { readonly taken: readonly number[] }): JSX.Element 
           <input name="id" type="number" min={1} required defaultValue={free} size={5} />
         </label>
         <label>
-          Replicates at
+          Peer address
           <input name="replicate" required placeholder="10.0.0.4:4004" autocomplete="off" spellcheck={false} />
         </label>
         <label>
-          Serves at
-          <input name="service" placeholder="1,000 ports above" autocomplete="off" spellcheck={false} />
+          Client address
+          <input name="service" placeholder="peer port + 1000" autocomplete="off" spellcheck={false} />
         </label>
-        <button class="main">See what follows</button>
+        <button class="main">Preview</button>
       </div>
       <p class="small dim">
-        It receives the log as a learner, and votes once it is promoted. An id that was removed can't be used again.
+        The node joins as a learner and votes after it is promoted. The ID of a removed node cannot be reused.
       </p>
     </form>
   );

@@ -15,7 +15,7 @@ export function NodeTable({ cluster }: { readonly cluster: ClusterView }): JSX.E
             <th>Node</th>
             <th class="num">Term</th>
             <th class="num">Vote</th>
-            <th class="num" title="How long a heartbeat of the leader takes, there and back">
+            <th class="num" title="Round-trip time of the leader's heartbeats">
               RTT
             </th>
             <th>
@@ -113,10 +113,10 @@ function Legend(): JSX.Element {
         <i class="stored" /> stored, not committed
       </span>
       <span>
-        <i class="commit" /> committed up to here
+        <i class="commit" /> commit index
       </span>
       <span>
-        <i class="match" /> match: the leader knows it is stored
+        <i class="match" /> match index
       </span>
     </p>
   );

@@ -17,7 +17,7 @@ export interface Order {
 /** For a cluster that is no demo this is all: nodes are not killed from afar. */
 export function leaderOrders(node: NodeView, { leader, space }: ClusterView): readonly Order[] {
   if (node.state !== "follower" || node.peer?.active !== true || leader === null) return [];
-  const effect = `Node ${String(leader)} hands over. Writes wait a few milliseconds.`;
+  const effect = `Node ${String(leader)} transfers leadership. Writes pause for a few milliseconds.`;
   return [
     { title: "Make leader", command: `leader transfer${texts.spaceFlag(space)} --to ${String(node.id)}`, effect },
   ];
@@ -31,16 +31,16 @@ export function nodeOrders(node: NodeView, cluster: ClusterView): readonly Order
     const resume = {
       title: "Resume",
       command: `demo resume ${String(id)}`,
-      effect: "Its process goes on, and gets what it missed.",
+      effect: "The process resumes and catches up.",
       isCure: true,
     } as const;
     return [
       resume,
-      { title: "Kill", command: `demo kill ${String(id)}`, effect: "Its process ends, as in a power cut.", spares },
+      { title: "Kill", command: `demo kill ${String(id)}`, effect: "The process is killed with SIGKILL.", spares },
     ];
   }
   if (state === "gone") {
-    const effect = "It reads its log from disk, and gets what it missed.";
+    const effect = "The node recovers its log from disk and catches up.";
     return [{ title: label === "stopped" ? "Start" : "Restart", command: restart, effect, isCure: true, spares }];
   }
   const isWhole = ({ a, b, isCut }: LinkView): boolean => !isCut && (a === id || b === id);
@@ -51,16 +51,16 @@ export function nodeOrders(node: NodeView, cluster: ClusterView): readonly Order
     {
       title: "Pause",
       command: `demo pause ${String(id)}`,
-      effect: `Its process stands still, as in a long garbage collection. ${loss}`,
+      effect: `The process is suspended, as in a long garbage collection. ${loss}`,
       spares,
     },
     ...(whole.length === 0
       ? []
       : [
           {
-            title: "Cut off",
+            title: "Isolate",
             command: `demo cut ${whole.join(",")}`,
-            effect: `It keeps running, but no message reaches or leaves it. ${loss}`,
+            effect: `The node keeps running, partitioned from its peers. ${loss}`,
           },
         ]),
     ...leaderOrders(node, cluster),
@@ -72,15 +72,15 @@ function lossOf({ state, isVoter, peer }: NodeView, { up, quorum, leader }: Clus
   const counts = isVoter && (state === "leader" || peer?.active === true);
   if (!counts)
     return leader === null
-      ? "The cluster has no leader as it is."
-      : `Node ${String(leader)} goes on leading: this node does not count now.`;
+      ? "The cluster already has no leader."
+      : `Node ${String(leader)} remains the leader: this node is not an active voter.`;
   const spare = up - 1 - quorum;
-  if (spare < 0) return "No quorum will be left: writes stop until a node is back.";
+  if (spare < 0) return "The cluster loses its quorum: writes stop until a node is back.";
   const after =
-    spare === 0 ? "If another fails after that, writes stop." : `After that ${texts.count(spare)} more can fail.`;
+    spare === 0 ? "A further failure stops writes." : `After that ${texts.count(spare)} more can fail.`;
   return state === "leader"
-    ? `The others elect a new leader, in about half a second. ${after}`
-    : `Node ${String(leader)} goes on leading. ${after}`;
+    ? `The others elect a new leader. ${after}`
+    : `Node ${String(leader)} remains the leader. ${after}`;
 }
 
 export function linkOrders(link: LinkView, cluster: ClusterView): readonly Order[] {
@@ -88,18 +88,18 @@ export function linkOrders(link: LinkView, cluster: ClusterView): readonly Order
   const from = `${String(link.a)}-${String(link.b)}`;
   const stateOf = (id: number): string | undefined => cluster.nodes.find((node) => node.id === id)?.state;
   const isLeaders = stateOf(link.a) === "leader" || stateOf(link.b) === "leader";
-  const weight = isLeaders ? "The leader needs this link" : "Followers do not talk to each other, but for votes";
+  const weight = isLeaders ? "The leader replicates over this link" : "Followers use this link only in elections";
   const heal: Order = {
     title: "Heal",
     command: `demo heal ${name}`,
     effect: "The nodes reach each other again, without delay or loss.",
     isCure: true,
   };
-  const cut: Order = { title: "Cut", command: `demo cut ${name}`, effect: `Nothing gets through. ${weight}.` };
+  const cut: Order = { title: "Cut", command: `demo cut ${name}`, effect: `All messages are dropped. ${weight}.` };
   const oneWay: Order = {
     title: "Cut one way",
     command: `demo cut --one-way ${from}`,
-    effect: `What node ${String(link.a)} sends does not reach node ${String(link.b)}; the other direction works.`,
+    effect: `Messages from node ${String(link.a)} to node ${String(link.b)} are dropped; the other direction works.`,
   };
   return [
     ...(link.fault === "" ? [] : [heal]),
@@ -108,12 +108,12 @@ export function linkOrders(link: LinkView, cluster: ClusterView): readonly Order
     {
       title: "Delay 50 ms",
       command: `demo delay ${name} 50ms`,
-      effect: `Everything arrives 50 ms later, in each direction. ${weight}.`,
+      effect: `Adds 50 ms of latency in each direction. ${weight}.`,
     },
     {
-      title: "Lose 20 %",
+      title: "Drop 20 %",
       command: `demo drop ${name} 20%`,
-      effect: "One message in five is lost, and what matters is sent again. Watch the latency.",
+      effect: "One message in five is dropped. Retransmissions increase the latency.",
     },
   ];
 }
@@ -122,7 +122,7 @@ export function linkOrders(link: LinkView, cluster: ClusterView): readonly Order
 export const healAll: Order = {
   title: "Heal all",
   command: "demo heal",
-  effect: "All links work again, and paused nodes go on. Killed nodes stay dead.",
+  effect: "Restores all links and resumes paused nodes. Killed nodes are not restarted.",
   isCure: true,
 };
 

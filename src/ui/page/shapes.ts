@@ -111,3 +111,11 @@ export interface KeyItem extends Version {
   readonly key?: string;
   readonly key_b64?: string;
 }
+
+export type RangeField = "key" | "prefix" | "start" | "end";
+
+/** A permission of a role on a key, a prefix or a range. */
+export interface Permission extends Readonly<Partial<Record<RangeField | `${RangeField}_b64`, string>>> {
+  readonly space: string;
+  readonly access: "read" | "write" | "readwrite";
+}

@@ -1,14 +1,43 @@
-/** The form for clusters that ask for a user. */
+/** The sign-in page: a password form, or instructions if the node requires a client certificate. */
 import { signal } from "@preact/signals";
 import type { JSX } from "preact";
-import { signIn } from "./api.ts";
+import { useEffect } from "preact/hooks";
+import { failureText, getAuth, secret, signIn } from "./api.ts";
 import { CommandLine } from "./command_line.tsx";
 import { begin } from "./session.ts";
 
 const problem = signal<string | null>(null);
 const isBusy = signal(false);
 
+/** Why the node rejects this browser regardless of any password; null if a password is enough. */
+const rejection = signal<string | null>(null);
+
 export function SignIn(): JSX.Element {
+  useEffect(() => {
+    void getAuth().then((answer) => {
+      rejection.value = !answer.ok && answer.status === 401 ? answer.message : null;
+    });
+  }, []);
+  return rejection.value === null ? <PasswordForm /> : <CertificateSteps reason={rejection.value} />;
+}
+
+function CertificateSteps({ reason }: { readonly reason: string }): JSX.Element {
+  const isDemo = secret !== null;
+  const files = isDemo ? '-in "$PROA_CERT" -inkey "$PROA_CERT_KEY"' : "-in tls/NAME.crt -inkey tls/NAME.key";
+  return (
+    <div class="panel form sign-in steps">
+      <h1>Sign in with a client certificate</h1>
+      <p class="dim">{reason}.</p>
+      <p>1. {isDemo ? "Find the demo's certificate (add --dir if you used it):" : "Issue a certificate with the cluster's CA:"}</p>
+      <CommandLine text={isDemo ? 'eval "$(proa demo env)"' : "proa cert client NAME"} />
+      <p>2. Convert it for the browser:</p>
+      <CommandLine text={`openssl pkcs12 -export ${files} -out proa.p12`} />
+      <p>3. Import proa.p12 in the browser's certificate settings, restart the browser, and open this page again.</p>
+    </div>
+  );
+}
+
+function PasswordForm(): JSX.Element {
   const send = async (event: SubmitEvent): Promise<void> => {
     event.preventDefault();
     if (!(event.currentTarget instanceof HTMLFormElement)) return;
@@ -18,14 +47,14 @@ export function SignIn(): JSX.Element {
     isBusy.value = true;
     const answer = await signIn(user, password);
     isBusy.value = false;
-    problem.value = answer.ok ? null : answer.message;
+    problem.value = answer.ok ? null : failureText(answer);
     if (answer.ok) begin({ user: answer.value.user, token: answer.value.token });
   };
   return (
     <form class="panel form sign-in" onSubmit={(event) => void send(event)}>
       <div>
         <h1>Sign in</h1>
-        <p class="dim">This cluster asks for a user.</p>
+        <p class="dim">This cluster requires authentication.</p>
       </div>
       <label>
         Name

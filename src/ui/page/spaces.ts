@@ -25,5 +25,10 @@ export function watchSpaces(): void {
 
 async function refresh(): Promise<void> {
   const answer = await getSpaces();
-  if (answer.ok) spaces.value = answer.value.spaces;
+  spaces.value = answer.ok ? answer.value.spaces : spaces.value.map(withoutStatus);
+}
+
+/** A space whose leader and size are no longer known. */
+export function withoutStatus(space: Space): Space {
+  return { ...space, leader: null, keys: null, bytes: null };
 }

@@ -4,8 +4,8 @@ import type { JSX } from "preact";
 import type { Space } from "./api.ts";
 import { CommandLine } from "./command_line.tsx";
 import { defaultSpace, enterSpace, space } from "./space.ts";
-import { spaces } from "./spaces.ts";
-import { spaceProblem } from "./state.ts";
+import { spaces, withoutStatus } from "./spaces.ts";
+import { lostSince, spaceProblem } from "./state.ts";
 import { bytes, integer, plural } from "./texts.ts";
 
 /** So many stand in the table at a time. */
@@ -43,7 +43,7 @@ export function SpaceChoice(): JSX.Element | null {
 }
 
 export function SpacesPanel(): JSX.Element | null {
-  const all = spaces.value;
+  const all = spaces.value.map((one) => (lostSince.value === null ? one : withoutStatus(one)));
   if (all.length < 2) return null;
   const found = all.filter(({ name }) => name.includes(wanted.value));
   const shown = found.slice(0, shownMax);
@@ -83,9 +83,9 @@ export function SpacesPanel(): JSX.Element | null {
             ))}
           </tbody>
         </table>
-        {found.length === 0 && <p class="dim small nothing">No name has that in it.</p>}
+        {found.length === 0 && <p class="dim small nothing">No matching spaces.</p>}
         {found.length > shownMax && (
-          <p class="dim small nothing">And {plural(found.length - shownMax, "other")}: look for a part of the name.</p>
+          <p class="dim small nothing">And {plural(found.length - shownMax, "other")}: search by name.</p>
         )}
       </div>
     </section>
@@ -150,7 +150,7 @@ export function MissingSpace(): JSX.Element {
         <SpaceChoice />
       </p>
       <p class="row small">
-        <span>A shell lists them with</span> <CommandLine text="proa space ls" />
+        <span>List the spaces with</span> <CommandLine text="proa space ls" />
       </p>
     </div>
   );

@@ -1,7 +1,7 @@
 /** What the page knows: samples of the cluster, twice a second, and the moment of them that is shown. */
 import { computed, signal } from "@preact/signals";
 import * as api from "./api.ts";
-import { type ClusterView, silenced, viewOf } from "./cluster_view.ts";
+import { type ClusterView, silenced, staleReason, viewOf } from "./cluster_view.ts";
 import { loadBetween } from "./load.ts";
 import { isSignInNeeded } from "./session.ts";
 import type { DemoState, Sample } from "./shapes.ts";
@@ -51,6 +51,12 @@ export const view = computed<ClusterView | null>(() => {
   if (sample === null) return null;
   const seen = viewOf(sample, (id) => silentSince(id, sample.at));
   return lostSince.value !== null && moment.value === null ? silenced(seen) : seen;
+});
+
+/** Why the keys may be out of date; null if they come from a node that is in contact with the leader. */
+export const staleness = computed<string | null>(() => {
+  if (lostSince.value !== null) return "no node responds";
+  return latest.value === null ? null : staleReason(latest.value);
 });
 
 /** The last sample at or before `at`. */

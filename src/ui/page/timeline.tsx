@@ -57,7 +57,7 @@ export function Timeline(): JSX.Element {
           ))}
         </select>
         <button type="button" aria-pressed={isStill} onClick={togglePause}>
-          {isStill ? "Go on" : "Pause"}
+          {isStill ? "Resume" : "Pause"}
         </button>
       </div>
       <Lanes />
@@ -97,7 +97,7 @@ function Lanes(): JSX.Element {
           max={end}
           step={100}
           value={at}
-          aria-label="The moment that is shown"
+          aria-label="Displayed time"
           aria-valuetext={moment.value === null ? "now" : clock(at)}
           onInput={(event) => {
             goTo(Number(event.currentTarget.value));
@@ -108,7 +108,7 @@ function Lanes(): JSX.Element {
         <button
           type="button"
           class="chip"
-          title="Show another span of time"
+          title="Change the time range"
           onClick={() => {
             spanMs.value = spanMs.value === 60_000 ? memoryMs : 60_000;
           }}
@@ -117,7 +117,7 @@ function Lanes(): JSX.Element {
         </button>
         {moment.value !== null && (
           <button type="button" class="chip main" onClick={togglePause}>
-            Back to now
+            Back to live
           </button>
         )}
         <span>{moment.value === null ? "now" : `${duration((latest.value?.at ?? at) - at)} ago`}</span>
@@ -150,7 +150,7 @@ function List(): JSX.Element {
       ref={place}
       tabIndex={0}
       role="log"
-      aria-label="Events, the oldest first"
+      aria-label="Events, oldest first"
       onScroll={({ currentTarget: box }) => {
         isAtEnd.current = box.scrollHeight - box.scrollTop - box.clientHeight < 40;
         if (isAtEnd.current) shownCount.value = shownMin;
@@ -158,7 +158,7 @@ function List(): JSX.Element {
       }}
     >
       {shown.length === 0 && (
-        <p class="dim small nothing">Nothing yet. Elections, faults and starts appear here as they happen.</p>
+        <p class="dim small nothing">No events yet. Elections, faults and starts appear here as they happen.</p>
       )}
       {groupsOf(shown).map(({ key, term, events }) => (
         <div key={key}>

@@ -1,0 +1,49 @@
+/** Limits key listings to the ranges that a user may read, because a node rejects a listing that exceeds them. */
+import { afterPrefix, type Bytes, bytesOfText } from "./bytes.ts";
+import type { Source } from "./key_levels.ts";
+import type { KeyItem, Permission, RangeField } from "./shapes.ts";
+
+export interface KeyRange {
+  readonly start: Bytes;
+  /** Exclusive; null for no upper bound. */
+  readonly end: Bytes | null;
+}
+
+/** The ranges of `space` that the permissions allow reading, ordered by start. They may overlap. */
+export function readableRanges(permissions: readonly Permission[], space: string): readonly KeyRange[] {
+  return permissions
+    .filter((permission) => permission.space === space && permission.access !== "write")
+    .map(rangeOf)
+    .sort((a, b) => Number(a.start > b.start) - Number(a.start < b.start));
+}
+
+function rangeOf(permission: Permission): KeyRange {
+  const field = (name: RangeField): Bytes | null => {
+    const [text, encoded] = [permission[name], permission[`${name}_b64`]];
+    if (text !== undefined) return bytesOfText(text);
+    return encoded === undefined ? null : atob(encoded);
+  };
+  const [key, prefix] = [field("key"), field("prefix")];
+  if (key !== null) return { start: key, end: `${key}\0` };
+  if (prefix !== null) return { start: prefix, end: afterPrefix(prefix) };
+  return { start: field("start") ?? "", end: field("end") };
+}
+
+/** A source that requests only keys within `ranges`, and returns each key once. */
+export function limitedTo(ranges: readonly KeyRange[], source: Source): Source {
+  return async (wanted) => {
+    const kvs: KeyItem[] = [];
+    let next = wanted.start;
+    for (const range of ranges) {
+      const start = range.start > next ? range.start : next;
+      const end = range.end === null || (wanted.end !== null && wanted.end < range.end) ? wanted.end : range.end;
+      if (end !== null && start >= end) continue;
+      const page = await source({ start, end, limit: wanted.limit });
+      kvs.push(...page.kvs);
+      if (page.more || kvs.length > wanted.limit) return { kvs: kvs.slice(0, wanted.limit), more: true };
+      if (end === null) break;
+      next = end;
+    }
+    return { kvs, more: false };
+  };
+}
