@@ -11,6 +11,8 @@ import type { Invocation } from "./parser/command_line.ts";
 import { helpPage } from "./parser/help.ts";
 import { err, out } from "./output/output.ts";
 import { withVariableNamed } from "./client/endpoints.ts";
+import { warnOfShadowedNode } from "./client/demo_notice.ts";
+import { withConnectedHint } from "./client/suggested_commands.ts";
 import { secureRequests } from "./client/security.ts";
 import { explainedByPorts } from "./client/replicate_ports.ts";
 import { hideProxyVariables } from "./process/proxy_variables.ts";
@@ -81,6 +83,7 @@ async function runInvocation(invocation: Invocation, around: Surroundings): Prom
         const { limitTime } = await import("./process/time_limit.ts");
         limitTime(context, around.json);
       }
+      if (isInContext) await warnOfShadowedNode(context);
       await secureRequests(context);
       if (context.globals.user !== null || resolved.token !== undefined || context.env["PROA_TOKEN"]) {
         const { signIn } = await import("./client/sign_in.ts");
@@ -88,7 +91,8 @@ async function runInvocation(invocation: Invocation, around: Surroundings): Prom
       }
       try {
         return await command.run(input, context);
-      } catch (error) {
+      } catch (thrown) {
+        const error = isInContext ? withConnectedHint(thrown, context) : thrown;
         throw globals.endpoints === undefined ? withVariableNamed(error, around.env, resolved.context) : error;
       }
     }

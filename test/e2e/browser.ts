@@ -22,6 +22,7 @@ export async function withPage(address: string, body: (page: Page) => Promise<vo
   const context = await chromium.launchPersistentContext(profile, {
     executablePath: browserProgram ?? "",
     args: quietFlags,
+    ignoreHTTPSErrors: true, // a secure demo has its own CA
     chromiumSandbox: process.getuid?.() !== 0,
   });
   try {

@@ -27,7 +27,7 @@ test("up, even twice at once, a put, the loss of nodes, down, and everything is 
     expect(await demo.json("demo up")).toMatchObject({ already_up: true, running: true });
     expect((await demo.status()).nodes).toEqual(before.nodes);
     const foreground = await demo.foreground().ended;
-    expect([foreground.status, foreground.stderr.includes("one runs there already")]).toEqual([9, true]);
+    expect([foreground.status, foreground.stderr.includes("already running there")]).toEqual([9, true]);
     expect((await demo.proa("demo up --nodes 5")).status).toBe(2);
 
     const killed = await demo.proa("demo kill leader");
@@ -58,7 +58,7 @@ test("up, even twice at once, a put, the loss of nodes, down, and everything is 
     expect(existsSync(join(demo.directory, "endpoints"))).toBe(false);
 
     const again = await demo.proa("demo up");
-    expect(again.stdout).toContain("continuing the data");
+    expect(again.stdout).toContain("using existing data");
     expect((await demo.proa("kv get a")).stdout).toBe("3");
     expect((await demo.proa("demo down --wipe")).status).toBe(0);
     expect(existsSync(demo.directory)).toBe(false);
@@ -86,7 +86,7 @@ test("in the foreground: other terminals use it, kill and restart its nodes, and
     const foreground = demo.foreground();
     await until("the demo says that it serves", () => Promise.resolve(foreground.output().includes("kill leader")));
     expect((await demo.proa("kv put a 1")).status).toBe(0);
-    expect((await demo.proa("demo up")).stdout).toContain("up already");
+    expect((await demo.proa("demo up")).stdout).toContain("already running");
     expect((await demo.proa("demo kill 2")).status).toBe(0);
     expect((await demo.proa("demo restart 2")).stdout).toMatch(/^restarted node 2 /);
     const { mode, nodes } = await demo.status();
@@ -148,7 +148,7 @@ test("a taken port moves all nodes, and every command follows: env, and the logs
     await until("the port is taken", async () => !(await portIsFree("127.0.0.1", 5004)));
     try {
       const up = await demo.proa("demo up --nodes 4");
-      expect(up.stdout).toMatch(/not the usual ports, because \d+ is taken/);
+      expect(up.stdout).toMatch(/not the default ports, because \d+ is in use/);
       expect((await demo.proa("kv put a 1")).status).toBe(0);
       expect((await demo.status()).nodes.map(({ service }) => service)).not.toContain("127.0.0.1:5004");
       const env = await demo.proa("demo env");

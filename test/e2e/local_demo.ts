@@ -56,7 +56,7 @@ export class LocalDemo {
 
   /** Runs a command line, split at blanks. */
   proa(line: string): Promise<Finished> {
-    return run(proaBinary(), line.split(" "), { env: this.environment });
+    return run(proaBinary(), line.split(" "), { env: this.environment }).then(withoutPortWarning);
   }
 
   async status(): Promise<DemoStatus> {
@@ -109,6 +109,11 @@ export class Terminal {
     for (const text of awaited) await until(text, () => Promise.resolve(this.output.includes(text, from)));
     return this.output.slice(from);
   }
+}
+
+/** A concurrent test may hold the default ports. hints_test.ts checks this warning in a network namespace. */
+export function withoutPortWarning(finished: Finished): Finished {
+  return { ...finished, stderr: finished.stderr.replace(/^warning: using the demo at .*\n/, "") };
 }
 
 /** Runs `body` with a demo that is stopped and deleted afterwards. */

@@ -1,42 +1,25 @@
 /** Clients that reach a node through nginx, or over a slow link. */
 import { expect, test } from "bun:test";
-import { spawn } from "node:child_process";
-import { once } from "node:events";
-import { writeFileSync } from "node:fs";
 import { connect, createServer, type Socket } from "node:net";
-import { join } from "node:path";
 import { withCluster } from "../api/service_cluster.ts";
 import { enableUsers } from "../api/users.ts";
 import { proa } from "../cli/proa.ts";
 import { freePort } from "../helpers/free_port.ts";
-import { inTempDirectory } from "../helpers/temp_directory.ts";
 import { leftOut, missing } from "../helpers/tools.ts";
+import { withNginx } from "./nginx.ts";
 
 const noNginx = missing(["nginx"]);
 
 test.skipIf(noNginx !== null)(
   `nginx: a path prefix works, watches stream, and a dropped upgrade is named${leftOut(noNginx)}`,
   () =>
-    withCluster(1, (cluster) =>
-      inTempDirectory(async (directory) => {
+    withCluster(1, async (cluster) => {
         const front = `127.0.0.1:${await freePort()}`;
         const pass = `proxy_pass http://127.0.0.1:${cluster.one.service.port}/;`;
         const upgrade =
           "proxy_http_version 1.1; proxy_set_header Upgrade $http_upgrade; proxy_set_header Connection $http_connection;";
-        const paths = ["client_body", "proxy", "fastcgi", "uwsgi", "scgi"].map(
-          (name) => `${name}_temp_path ${directory};`,
-        );
-        writeFileSync(
-          join(directory, "conf"),
-          `daemon off; master_process off; pid ${directory}/pid; events {}
-        http { access_log off; ${paths.join(" ")}
-          server { listen ${front}; location /bare/ { ${pass} } location /Full/kv/ { ${pass} ${upgrade} } } }`,
-        );
-        const nginx = spawn("nginx", ["-e", join(directory, "log"), "-c", join(directory, "conf")], {
-          stdio: "ignore",
-        });
-        const ended = once(nginx, "exit");
-        try {
+const locations = `location /bare/ { ${pass} } location /Full/kv/ { ${pass} ${upgrade} }`;
+await withNginx({ front, locations }, async () => {
           const through = (path: string, line: string) => proa(["-e", `http://${front}/${path}/`, ...line.split(" ")]);
           expect((await through("bare", "wait ready --timeout 30s")).status).toBe(0);
           expect((await through("bare", "put a changed")).stdout).toBe("ok rev=2\n");
@@ -48,12 +31,7 @@ test.skipIf(noNginx !== null)(
             if (events.includes("changed")) break;
           }
           expect(events).toContain("changed");
-        } finally {
-          nginx.kill();
-          await ended;
-        }
-      }),
-    ),
+        });}),
 );
 
 test(

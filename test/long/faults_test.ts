@@ -46,7 +46,7 @@ async function staysCutOff(
   expect(await statusOf(demo, `kv get a -e ${endpoint} --timeout 1s`)).toBe(3);
   expect(await statusOf(demo, `demo kill ${id}`)).toBe(0);
   const up = await demo.proa("demo up");
-  expect([up.status, up.stderr]).toEqual([0, expect.stringContaining("still broken: ")]);
+  expect([up.status, up.stderr]).toEqual([0, expect.stringContaining("still active: ")]);
   expect(await statusOf(demo, `kv get a -e ${endpoint} --timeout 1s`)).toBe(3);
 }
 
@@ -142,11 +142,11 @@ test("paused nodes are shown, go on where they were, and hold up neither kill, r
     expect((await demo.proa("demo pause 1 2")).stdout).toMatch(/^paused node 1 \(pid \d+\), node 2 /);
     const paused = await demo.status();
     expect(paused.nodes.map((node) => node.paused)).toEqual([true, true, false]);
-    expect((await demo.proa("demo up")).stderr).toContain("still broken: node 1 paused; node 2 paused; heal with");
+    expect((await demo.proa("demo up")).stderr).toContain("still active: node 1 paused; node 2 paused; heal with");
     expect((await demo.proa("demo resume 2")).stdout).toMatch(/^resumed node 2 /);
     expect(await statusOf(demo, "kv put a 1")).toBe(0);
     expect((await demo.proa("demo heal")).stdout).toMatch(/^resumed node 1 /);
-    expect((await demo.proa("demo heal")).stdout).toBe("nothing was broken\n");
+    expect((await demo.proa("demo heal")).stdout).toBe("no faults were active\n");
     const pids = await demo.pids();
     expect(await statusOf(demo, "demo pause 1 2 3")).toBe(0);
     expect(await statusOf(demo, "demo restart 1")).toBe(0);
@@ -217,7 +217,7 @@ test("a node that takes no orders is named, and then nothing is broken", async (
         headers: { "x-proa-secret": secret },
       });
       expect((await answer.json()) as unknown).toEqual({ links: [] });
-      expect((await demo.proa("demo heal")).stdout).toBe("nothing was broken\n");
+      expect((await demo.proa("demo heal")).stdout).toBe("no faults were active\n");
     } finally {
       older.kill();
     }

@@ -3,6 +3,7 @@
  * versions of Node.js, so it is left out offline.
  */
 import { expect, test } from "bun:test";
+import { withoutPortWarning } from "../e2e/local_demo.ts";
 import { execFileSync } from "node:child_process";
 import { cpSync, existsSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -137,7 +138,7 @@ async function demoRuns(node: string, project: string): Promise<void> {
   }
   try {
     expect(await proa("demo", "up", "--timeout", "60s")).toMatchObject({ status: 0, stderr: "" });
-    expect(await proa("kv", "put", "a", "1")).toEqual({ status: 0, stdout: "ok rev=2\n", stderr: "" });
+    expect(withoutPortWarning(await proa("kv", "put", "a", "1"))).toEqual({ status: 0, stdout: "ok rev=2\n", stderr: "" });
   } finally {
     await proa("demo", "down", "--wipe");
   }

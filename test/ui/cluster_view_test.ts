@@ -1,6 +1,6 @@
 /** Whether the cluster is healthy, in the words of the dashboard. */
 import { describe, expect, test } from "bun:test";
-import { silenced, viewOf } from "../../src/ui/page/cluster_view.ts";
+import { silenced, staleReason, viewOf } from "../../src/ui/page/cluster_view.ts";
 import type { Sample } from "../../src/ui/page/shapes.ts";
 import { cut, leader, peer, sample, status } from "./samples.ts";
 import type { HealthStatus } from "../../src/lib/alarms.ts";
@@ -104,4 +104,17 @@ test("alarms and unavailable spaces change the verdict", () => {
     verdict: "Degraded",
     sentence: "Node 2 is the leader. The cluster tolerates 1 node failure. Space app has no leader.",
   });
+});
+
+test("keys count as stale unless their node replicates from a leader", () => {
+  const statuses = [status(1), leader([peer(1, { active: false }), peer(3)]), status(3)];
+  expect([1, 2, 3].map((asked) => staleReason(sample(statuses, { asked })))).toEqual(["node 1 does not replicate from the leader", null, null]);
+  expect(staleReason(sample([status(1), null, null]))).toBe("no leader is reachable");
+});
+
+test("a corrupt node is shown as out of service, and does not count as a spare voter", () => {
+  const health = { alarms: [{ kind: "CORRUPT", node: 3, message: "node 3 differs" }], unavailable_spaces: [] } as const;
+  expect(said(sample([status(1), leader([peer(1), peer(3)], { health }), status(3)]))).toBe(
+    "warn | Degraded | Node 2 is the leader. Node 3 is out of service. Writes stop if an active voter fails. Alarm CORRUPT: node 3 differs.",
+  );
 });

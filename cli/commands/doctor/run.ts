@@ -1,5 +1,6 @@
 /** `proa doctor`: examines the cluster, runs each check, and prints the findings. */
 import type { Context } from "../../context.ts";
+import { withConnection } from "../../client/suggested_commands.ts";
 import { agreementFindings } from "./checks/agreement.ts";
 import { backupFindings } from "./checks/backups.ts";
 import { certificateFindings } from "./checks/certificates.ts";
@@ -49,7 +50,7 @@ export async function runDoctor(context: Context): Promise<void> {
     answered: reports.map(({ node_id }) => node_id),
     findings,
   };
-  output.result(facts, () => findings.map((finding) => lineOf(finding, output)).join(""));
+  output.result(facts, () => findings.map((finding) => withConnection(lineOf(finding, output), context)).join(""));
   const machines = [...found.machines.values()];
   if (found.hasUsers === true && machines.length > 0 && machines.every(({ start }) => start === null))
     output.note("disks, certificates and settings of the nodes were not checked: that needs the role root");

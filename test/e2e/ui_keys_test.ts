@@ -1,0 +1,106 @@
+/** Everyday work in the dashboard, in a real browser: behind a proxy, as a limited user, and after the node is lost. */
+import { expect, test } from "bun:test";
+import type { Page } from "playwright-core";
+import { type Client, connect } from "../../src/mod.ts";
+import { send } from "../api/users.ts";
+import { proaBinary } from "../helpers/binary.ts";
+import { freePort } from "../helpers/free_port.ts";
+import { leftOut, missing } from "../helpers/tools.ts";
+import { until } from "../helpers/until.ts";
+import { browserIsMissing, withPage } from "./browser.ts";
+import { withCluster } from "./cluster.ts";
+import { withDemo } from "./local_demo.ts";
+import { withNginx } from "./nginx.ts";
+
+proaBinary();
+const reason = browserIsMissing ?? missing(["nginx"]);
+
+test.skipIf(reason !== null)(`the dashboard works under a path prefix${leftOut(reason)}`, async () => {
+  const front = `127.0.0.1:${await freePort()}`;
+  await withCluster(async (cluster) => {
+    const url = `http://${cluster.endpoint(1)}`;
+    using client = connect({ endpoints: [url], timeoutMs: 30_000 });
+    await withNginx({ front, locations: `location /tools/proa/ { proxy_pass ${url}/; }` }, () =>
+      withPage(`http://${front}/tools/proa`, async (page) => {
+        await listsEarlierElections(page, client);
+        await keepsBytes(page, client);
+        await undoesDeletes(page, client);
+        await followsHiddenKey(page, client);
+        await client.put("secret", "x");
+        await limitsUser(page, url);
+        await cluster.kill(1);
+        await page.getByText("Keys and values may be stale: no node responds").waitFor();
+        await page.getByRole("region", { name: "Puts: –" }).waitFor();
+      }),
+    );
+  }, 1, ["--allowed-hosts", front]);
+}, 120_000);
+
+test.skipIf(browserIsMissing !== null)(`a secure demo explains how to sign in, and serves no data${leftOut(browserIsMissing)}`, () =>
+  withDemo(async (demo) => {
+    const url = String((await demo.json("demo up --secure --nodes 1"))["dashboard"]);
+    await withPage(url, async (page) => {
+      await page.getByText("openssl pkcs12 -export").waitFor();
+      const policy = (await page.reload())?.headers()["content-security-policy"];
+      expect(policy).toContain("connect-src 'self' ;");
+      for (const path of ["/v1/kv", "/v1/nodes", "/metrics"])
+        expect(await page.evaluate(async (to) => (await fetch(to)).status, path)).toBe(401);
+    });
+  }), 60_000);
+
+const click = (page: Page, name: string): Promise<void> => page.getByRole("button", { name, exact: true }).click();
+
+/** Shrinks the backlog of the live stream to one event, which a single commit fills. */
+async function listsEarlierElections(page: Page, client: Client): Promise<void> {
+  await client.put("app/file", "");
+  await page.route(/events\?last=/, (route) => route.continue({ url: route.request().url().replace(/last=\d+/, "last=1") }));
+  await page.reload();
+  await page.getByRole("log").getByText("elected").first().waitFor();
+}
+
+async function keepsBytes(page: Page, client: Client): Promise<void> {
+  const value = "\uFEFF\na\r\n\0b\rc\n";
+  await client.put("app/file", value);
+  await page.locator('[data-key="app/file"]').click();
+  for (const [version, typed] of [[2, ""], [3, "d"]] as const) {
+    await page.getByText(`version ${version},`).waitFor();
+    await click(page, "Edit");
+    await page.locator("textarea").press("Control+End");
+    await page.keyboard.type(typed);
+    await click(page, "Save");
+    await page.getByText(`version ${version + 1},`).waitFor();
+    expect([...((await client.get("app/file"))?.value ?? [])]).toEqual([...Buffer.from(value + typed)]);
+  }
+}
+
+/** The key is the only one in the store, and the second time it has a TTL. */
+async function undoesDeletes(page: Page, client: Client): Promise<void> {
+  for (const options of [{}, { ttlMs: 600_000 }]) {
+    const { revision } = await client.put("app/file", Uint8Array.of(255, 13), options);
+    await page.getByText(`only if still at revision ${revision}`).waitFor();
+    await click(page, "Delete");
+    await click(page, "Undo delete");
+    if ("ttlMs" in options) await click(page, "Restore without a lease");
+    await until("the key is back", async () => (await client.get("app/file"))?.value.join() === "255,13");
+  }
+}
+
+async function followsHiddenKey(page: Page, client: Client): Promise<void> {
+  await page.getByRole("treeitem", { name: "app/" }).first().click();
+  await page.locator('[data-key="app/file"]').waitFor({ state: "detached" });
+  await client.put("app/file", "newer");
+  await page.locator("pre", { hasText: "newer" }).waitFor();
+}
+
+async function limitsUser(page: Page, url: string): Promise<void> {
+  await send(url, "POST /v1/roles", { body: { name: "app", rights: [{ access: "read", prefix: "app/" }] } });
+  await send(url, "POST /v1/users", { body: { name: "ada", password: "pw", roles: ["app"] } });
+  await send(url, "POST /v1/users", { body: { name: "root", password: null } });
+  await send(url, "POST /v1/auth", { body: { enabled: true } });
+  await page.getByLabel("Name").fill("ada");
+  await page.getByLabel("Password").fill("pw");
+  await click(page, "Sign in");
+  await page.locator('[data-key="app/file"]', { hasText: "newer" }).waitFor();
+  expect(await page.locator("[data-key]").count()).toBe(1);
+  expect(await page.getByRole("alert").allInnerTexts()).toEqual([]);
+}

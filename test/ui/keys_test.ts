@@ -1,0 +1,31 @@
+/** Line endings of edited values, and listings of users with limited permissions. */
+import { expect, test } from "bun:test";
+import { sourceOf } from "../../src/ui/page/key_levels.ts";
+import { limitedTo, readableRanges } from "../../src/ui/page/key_ranges.ts";
+import { withLineEndings } from "../../src/ui/page/line_endings.ts";
+
+test("an edit keeps the ending of every unchanged line", () => {
+  const mixed = "a\r\n\nb\r\r\nc\n";
+  expect(withLineEndings("a\n\nb\n\nc\n", mixed)).toBe(mixed);
+  expect(withLineEndings("A\n\nb\n\nC\n", mixed)).toBe("A\r\n\nb\r\r\nC\n");
+  expect(withLineEndings("a\n\nnew\nb\n\nc\n", mixed)).toBe("a\r\n\nnew\r\nb\r\r\nc\n");
+  expect(withLineEndings("b\n\nc\n", mixed)).toBe("b\r\r\nc\n");
+  expect(withLineEndings("a\nb\nc", "a\r\nb")).toBe("a\r\nb\r\nc");
+  expect(withLineEndings("a\r\nb", "")).toBe("a\nb");
+});
+
+test("a listing has each readable key once, and no other key", async () => {
+  const read = { space: "default", access: "read" } as const;
+  const ranges = readableRanges([
+    { ...read, start: "x" }, { ...read, prefix: "a/" }, { ...read, key: "a/1" }, { ...read, key_b64: btoa("m") },
+    { ...read, prefix: "b", access: "write" }, { ...read, prefix: "", space: "other" },
+  ], "default");
+  const source = limitedTo(ranges, sourceOf(["a/1", "a/2", "b", "m", "mm", "z"].map((key) => ({ key, mod_revision: 2 }))));
+  const list = async (start: string, end: string | null, limit: number) => {
+    const { kvs, more } = await source({ start, end, limit });
+    return [kvs.map(({ key }) => key).join(), more];
+  };
+  expect(await list("", null, 4)).toEqual(["a/1,a/2,m,z", false]);
+  expect(await list("", null, 2)).toEqual(["a/1,a/2", true]);
+  expect(await list("a/2", "y", 9)).toEqual(["a/2,m", false]);
+});
