@@ -23,6 +23,8 @@ export interface CommandOutline {
   readonly path: readonly string[];
   readonly summary: string;
   readonly description?: string;
+  /** Whether the command accepts --space. */
+  readonly inSpace?: boolean;
   readonly args: Readonly<Record<string, ArgumentOutline>>;
   /** By their names in the code: `ifRev` is `--if-rev`. */
   readonly options: Readonly<Record<string, OptionOutline>>;

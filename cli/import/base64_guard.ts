@@ -1,4 +1,4 @@
-/** Rejects a list of records that may be a Consul export without `flags`: guessing either way would store wrong values. */
+/** Rejects records that may be a Consul export without `flags`: guessing either way would store wrong values. */
 import { badLine } from "./pair.ts";
 import type { Pair } from "./pair.ts";
 import { utf8Text } from "../../src/client/keys/key_text.ts";

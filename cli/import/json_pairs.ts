@@ -45,20 +45,17 @@ export class JsonReader {
   /** The pairs up to `piece`, in their order; its own may follow with the next one. Throws USAGE. */
   push(piece: JsonPiece): readonly Pair[] {
     const { latest } = this;
-    const read = this.read(piece);
-    const isAmbiguous = this.from === null && this.form === "proa" && piece.place === "element";
+    const value = objectOf(piece);
+    const read = this.read(value, piece);
+    const isBare = Object.keys(value).every((name) => name === "key" || name === "value");
+    const isAmbiguous = this.from === null && this.form === "proa" && (piece.place === "element" || isBare);
     const pairs = isAmbiguous ? read.flatMap((pair) => this.guard.push(pair)) : [...this.guard.finish(), ...read];
     if (this.latest !== latest || latest === nothing || pairs.length === 0) return pairs;
     this.latest = nothing;
     return [...latest.pairs, ...pairs];
   }
 
-  private read({ bytes, line, place }: JsonPiece): readonly Pair[] {
-    const reading = readJson(bytes);
-    if (!reading.ok) throw badLine(line, reasonOf(reading, bytes));
-    const { value } = reading;
-    if (!isRecord(value)) throw badLine(line, "it is not a JSON object");
-    refuseRepeats(bytes, line);
+  private read(value: Fields, { bytes, line, place }: JsonPiece): readonly Pair[] {
     if (this.from !== "json") {
       if (place === "alone" && (this.frame.takes(value, line) || isAnswer(value))) return [];
     }
@@ -70,6 +67,10 @@ export class JsonReader {
     this.form = this.from ?? formOf(value, line);
     if (this.form === "etcd") return this.withValues(etcdPair(value, line), "value" in value);
     if (this.form === "consul") return [consulPair(value, line)];
+    if (this.from === null && Object.keys(value).sort().join() === "Key,Value") {
+      const hint = "--from consul decodes Consul's base64 values; for plain values: jq -c '{key: .Key, value: .Value}'";
+      throw badLine(line, "the fields key and value must be lowercase", hint);
+    }
     if (this.form === "json" && place === "alone") {
       for (const [name, member] of Object.entries(value)) {
         if (member === null) this.nulls.push(name);
@@ -125,6 +126,14 @@ export class JsonReader {
     this.frame.check(keys);
     return [...this.latest.pairs, ...this.guard.finish()];
   }
+}
+
+function objectOf({ bytes, line }: JsonPiece): Fields {
+  const reading = readJson(bytes);
+  if (!reading.ok) throw badLine(line, reasonOf(reading, bytes));
+  if (!isRecord(reading.value)) throw badLine(line, "it is not a JSON object");
+  refuseRepeats(bytes, line);
+  return reading.value;
 }
 
 /** A parser keeps the last of two members with one name, and says nothing. */

@@ -19,6 +19,10 @@ const synonyms = (): Readonly<Record<string, string>> => ({
   ...each("batch pipeline", "kv batch"),
   ...each("export dump", "kv export"),
   ...each("import load", "kv import"),
+  ...each("edit", "kv edit"),
+  ...each("diff", "kv diff"),
+  ...each("revert undo rollback", "kv revert"),
+  ...each("use-context", "context use"),
   ...each("history", "kv history"),
   ...each("status info health ping nodes endpoint alarm cluster-info", "cluster status"),
   ...each("top", "cluster status … --watch"),
@@ -54,6 +58,7 @@ const synonyms = (): Readonly<Record<string, string>> => ({
     ...each("subscribe", "watch"),
     ...each("load", "import"),
     ...each("dump", "export"),
+    ...each("undo rollback", "revert"),
     decr: "incr … --by -1",
     count: "ls … --count",
   }),
@@ -89,6 +94,7 @@ const synonyms = (): Readonly<Record<string, string>> => ({
     ...each("list", "ls"),
     ...each("timetolive show get info", "ttl"),
   }),
+  ...below("context", { ...each("list", "ls"), ...each("create", "add"), ...each("delete del remove", "rm") }),
   ...below("wait", { ...each("up healthy serving", "ready") }),
 });
 

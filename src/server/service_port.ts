@@ -231,10 +231,13 @@ async function answerOrError(
     admission.check(request.headers);
     const deadline = context.clock.now() + timeoutOf(request.headers, context.limits);
     const target = parseTarget(request.url);
-    if (tls !== null) checkClient(request.client, target.path, tls);
-    if (page !== null && target.path === "/" && wantsPage(request)) {
+    const isPage = page !== null && target.path === "/" && wantsPage(request);
+    // Without a certificate a browser gets the static page, which explains how to sign in, but no member addresses.
+    const lacksCertificate = tls?.needsCertificate === true && request.client.isEncrypted && request.client.certificate === null;
+    if (tls !== null && !(isPage && lacksCertificate)) checkClient(request.client, target.path, tls);
+    if (isPage) {
       asked.route = "/";
-      return await page({ request, servers: context.node.servers });
+      return await page({ request, servers: lacksCertificate ? [] : context.node.servers });
     }
     const inSpace = spaceTargetOf(target.path);
     const route = routeOf(routes, target.path, inSpace);

@@ -104,6 +104,8 @@ test("concurrent updates and increments each count once, and keep the lease", ()
     expect(new Set(await Promise.all(adding)).size).toBe(40);
     expect(await client.update("app/n", () => undefined)).toBe("40");
     expect((await client.get("app/n"))?.lease).toBe(lease);
+    expect(await client.prefix("app/").incr("n", 2)).toBe(42);
+    expect(await failure(client.prefix("app/").json(z.number().max(42)).incr("n"))).toContain("Invalid value of app/n");
     expect(await client.incr("app/big", 2n ** 62n)).toBe(2n ** 62n);
     expect(await failure(client.incr("app/big"))).toContain("pass a bigint");
     expect(await failure(client.incr("app/big", 2n ** 62n))).toContain("more than 64 bits");

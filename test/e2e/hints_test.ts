@@ -20,7 +20,7 @@ function shellOf(demo: LocalDemo) {
   const follow = async (line: string): Promise<void> => {
     const { status, stdout } = await sh(line);
     expect([line, status]).not.toEqual([line, 0]);
-    const suggested = /(?:→|^hint:).* (proa .*)/m.exec(stdout)?.[1];
+    const suggested = /(?:→|^hint:).*\b(proa .*)/m.exec(stdout)?.[1];
     if (suggested === undefined) throw new Error(`${line} suggests no command: ${stdout}`);
     await ok(suggested.replace(/\b(ROLE|NAME)\b/, "app"));
     await ok(line);
@@ -51,7 +51,7 @@ test.skipIf(noTerminal !== null)(`suggested commands work with TLS, users and sp
     await follow("proa kv ls --space app");
     for (const line of [
       `put "it's a; key" 1`, "put -- -dash 1", `put ${"ü".repeat(70)} 1`, "put ff00 1 --key-encoding hex",
-      "ls app/", "del --prefix app/", "ls --start b --end d", "ls --start x", "kv export --space app", "user ls",
+      "ls app/", "del --prefix app/ --ignore-missing", "ls --start b --end d", "ls --start x", "kv export --space app", "user ls",
     ]) await follow(`proa --user ada ${line}`);
     expect(await ok("proa role show app --json")).toContain('"access":"readwrite","prefix":"app/"');
     await ok(`proa put big ${"x".repeat(9500)} --space app; proa space set app --quota 10000`);

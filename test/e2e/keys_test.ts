@@ -62,6 +62,16 @@ test("--delete makes a prefix equal to an export in each format, and a bad input
     expect(await client.revision()).toBe(revision);
   }));
 
+test("a forgotten slash or --prefix is reported, and changes nothing", () =>
+  onNode(async ({ client, sh }) => {
+    await client.put("apple", "1");
+    const { revision } = await client.put("app/a", "1");
+    expect(await sh("echo a=1 | proa kv import --prefix app --delete")).toMatch(/use --prefix app\/.*\nexit 2$/);
+    expect(await sh("proa kv revert app/ --rev 1")).toMatch(/hint: add --prefix\nexit 5$/);
+    expect(await client.revision()).toBe(revision);
+    expect(await sh("proa kv revert app/ --rev 1 --prefix")).toContain("deleted 1");
+  }));
+
 test("a revert keeps later changes, and names what it could not restore", () =>
   onNode(async ({ client, sh }) => {
     await client.txn({ then: ["a/1", "a/2", "a/3"].map((put) => ({ put, value: "old" })) });

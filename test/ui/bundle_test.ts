@@ -2,6 +2,7 @@
 import { expect, test } from "bun:test";
 import { gzipSync } from "node:zlib";
 import { pageIsCurrent } from "../../scripts/build_page.ts";
+import { bundle } from "../../src/ui/bundle.ts";
 
 test("src/ui/bundle.ts is up to date", () => {
   expect(pageIsCurrent() ? "" : "run: bun scripts/build_page.ts").toBe("");

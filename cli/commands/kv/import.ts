@@ -21,6 +21,7 @@ import { putOperation } from "../../../src/client/keys/operations.ts";
 import { UnknownOutcomeError } from "../../../src/client/outcomes.ts";
 import { runsOf } from "../../../src/client/rpc/runs.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
+import { quoteWord } from "../../../src/lib/shell_quote.ts";
 import type { CommandResult } from "../../../src/wire/mod.ts";
 import { revert } from "../../../src/client/keys/revert.ts";
 
@@ -54,6 +55,13 @@ export async function importKeys(request: FileImportRequest, context: Context): 
   const { prefix } = request;
   if (request.delete && prefix === undefined)
     throw usageError("kv import", "--delete needs --prefix; --prefix '' means every key");
+  if (prefix !== undefined && /[\p{L}\p{N}]$/u.test(prefix) && !request.yes) {
+    const reason = `the prefix ${escapeText(prefix)} does not end with a separator`;
+    const hint = `use --prefix ${escapeText(quoteWord(`${prefix}/`))}, or add --yes if that is intended`;
+    if (request.delete && !request.dryRun)
+      throw usageError("kv import", `${reason}, so --delete would include keys such as ${escapeText(prefix)}2/a`, hint);
+    context.output.note(`warning: ${reason}, and none is added; ${hint}`);
+  }
   const opened = await open(request);
   const source =
     prefix === undefined ? opened : underPrefix(opened, typedBound({ text: prefix, encoding: "text", verb: "import" }));

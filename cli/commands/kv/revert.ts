@@ -68,6 +68,7 @@ export async function revertKeys(
     }
   } catch (error) {
     if (!(error instanceof ProaError)) throw error;
+    if (error.code === "FORBIDDEN" && (await client.revision()) === before) throw error; // keeps its hint
     const hint = `some keys may be reverted already; to continue, repeat with --rev ${span.from} --until ${span.until}`;
     throw new ProaError(error.code, error.message, { hint, applied: "unknown", tried: error.tried, cause: error });
   }
@@ -97,11 +98,21 @@ async function spanOf(client: Client, request: SpanRequest, verb: string) {
   if (key === null && request.rev === undefined)
     throw usageError(`kv ${verb}`, "a range needs --rev", "proa kv history KEY lists the revisions of a key");
   const until = request.until ?? (await client.revision());
+  if (key !== null) await rejectPrefixAsKey(client, key, [request.rev ?? until, until]);
   const from = request.rev ?? (await latestChange(client, range.start, until)) - 1;
   const selection = { start: range.start, ...(range.end !== null && { end: range.end }) };
   // Reports a compacted or future revision before anything is printed or written.
   await Promise.all([from, until].map((revision) => client.range(selection, { revision, limit: 1, keysOnly: true })));
   return { selection, from, until };
+}
+
+/** A forgotten --prefix would otherwise report that nothing has changed. */
+async function rejectPrefixAsKey(client: Client, key: Uint8Array, revisions: readonly number[]): Promise<void> {
+  if (key.at(-1) !== "/".charCodeAt(0) || (await client.history(key, { limit: 1 })).versions.length > 0) return;
+  for (const revision of revisions) {
+    if ((await client.range({ prefix: key }, { revision, limit: 1, keysOnly: true })).items.length === 0) continue;
+    throw new ProaError("NOT_FOUND", `${escapeBytes(key)} is a prefix, not a key`, { hint: "add --prefix" });
+  }
 }
 
 async function latestChange(client: Client, key: Uint8Array, until: number): Promise<number> {

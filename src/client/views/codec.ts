@@ -34,7 +34,7 @@ export class ValidationError extends NotAppliedError {
 export interface Codec<Output, Input> {
   /** Returns the text to store, and the value that reading it will give. */
   encode(key: Uint8Array, value: Input): Promise<{ readonly text: string; readonly value: Output }>;
-  decode(item: KeyValue): Promise<Output>;
+  decode(item: Pick<KeyValue, "key" | "text">): Promise<Output>;
 }
 
 export const textCodec: Codec<string, string> = {

@@ -4,7 +4,7 @@ import type { CallOptions, ConditionFailed, Deleted, ReadOptions, Written } from
 import type { DeleteOptions, KeyStore, PutOptions } from "../keys/key_store.ts";
 import { bytesOf } from "../keys/key_value.ts";
 import type { KeyStamps, KeyValue } from "../keys/key_value.ts";
-import type { Updater } from "../keys/update.ts";
+import { counterSum, type Updater } from "../keys/update.ts";
 import { mirror } from "../watch/mirror.ts";
 import { jsonCodec, ValidationError } from "./codec.ts";
 import type { Codec, Schema } from "./codec.ts";
@@ -80,6 +80,17 @@ export class View<Output, Input = Output> {
       },
       options,
     );
+  }
+
+  /** Adds to a counter as `client.incr` does. The view's schema validates the sum before it is written. */
+  async incr(key: string, by = 1, options: CallOptions = {}): Promise<number> {
+    if (!Number.isSafeInteger(by)) throw wrongType("increment", "an integer", by);
+    const full = bytesOf(this.full(key));
+    return this.client.updater.update(full, async (found) => {
+      const text = String(counterSum(full, found, by));
+      await this.codec.decode({ key: full, text });
+      return { text, value: Number(text) };
+    }, options);
   }
 
   /** All entries in key order, read at one revision. */

@@ -129,7 +129,7 @@ export class Access {
     if (!(rights instanceof Rights)) return rights;
     const lack = kind === "write" ? lackOfCommands(body, rights) : lackOfQueries(body, rights);
     if (lack?.kind === "root" && isOwnPassword(caller, body)) return null;
-    return lack === null ? null : forbidden(caller.user ?? "", lack);
+    return lack === null ? null : forbidden(caller.user ?? "", lack, { space, rights });
   }
 
   problemWithQuery(caller: Caller, query: Query, space: string = defaultSpace): ProaError | null {
@@ -137,7 +137,7 @@ export class Access {
     const rights = this.rightsOf(caller, space);
     if (!(rights instanceof Rights)) return rights;
     const lack = lackOfQuery(query, rights);
-    return lack === null ? null : forbidden(caller.user ?? "", lack);
+    return lack === null ? null : forbidden(caller.user ?? "", lack, { space, rights });
   }
 
   /** Why an answer may not leave, although its question was allowed: it names keys of a lease that the client may not read. */

@@ -1,8 +1,11 @@
 /** Why a client is not served: it has not proved who it is (401), or may not do what it asks for (403). */
 import type { Lack } from "../../auth/permits.ts";
-import { shownKey } from "../../client/keys/key_text.ts";
+import { Rights } from "../../auth/rights.ts";
+import { shownKey, utf8Text } from "../../client/keys/key_text.ts";
 import { ProaError } from "../../lib/errors.ts";
-import { prefixEnd } from "../../lib/key_order.ts";
+import { prefixEnd, successor } from "../../lib/key_order.ts";
+import { quoteLine, quoteWord } from "../../lib/shell_quote.ts";
+import { defaultSpace, type KeyRange } from "../../wire/mod.ts";
 
 const signIn = "specify a user: --user NAME, or PROA_USER and PROA_PASSWORD; over HTTP with Authorization";
 
@@ -14,12 +17,12 @@ export const noUser = (): ProaError => unauthorized("authentication is required"
 
 /** The same for a name that does not exist, so that nobody learns which do. */
 export const wrongPassword = (): ProaError =>
-  unauthorized("the name or the password is wrong", "proa user ls lists the user names");
+  unauthorized("the name or the password is wrong", "an administrator can set a new password: proa user passwd NAME --user root");
 
 export const badToken = (): ProaError =>
   unauthorized("the token was not issued by this cluster, or the password has changed", newToken);
 export const expiredToken = (): ProaError => unauthorized("the token has expired", newToken);
-const newToken = "get a new token with POST /v1/auth/token";
+const newToken = "get a new token with POST /v1/auth/token, or: proa auth token --user NAME";
 
 export const badAuthorization = (): ProaError =>
   unauthorized(
@@ -30,7 +33,7 @@ export const badAuthorization = (): ProaError =>
 export const unknownCertificate = (name: string): ProaError =>
   unauthorized(
     `the client certificate is for ${JSON.stringify(name)}, and there is no such user`,
-    `proa user add ${name} --no-password`,
+    `sign in with --user, or add the user: proa user add ${quoteWord(name)} --no-password --role ${name === "admin" ? "root" : "ROLE"} --user root`,
   );
 
 export function barred(from: string, waitMs: number): ProaError {
@@ -47,21 +50,38 @@ export const busy = (): ProaError =>
   });
 
 /** The error for a user that lacks a right, which it names. */
-export function forbidden(user: string, lack: Lack): ProaError {
+export function forbidden(user: string, lack: Lack, { space, rights }: { readonly space: string; readonly rights: Rights } = { space: defaultSpace, rights: Rights.none }): ProaError {
   if (lack.kind === "root") {
     return new ProaError("FORBIDDEN", `Permission denied: user ${user} does not have the role root`, {
-      hint: `ask a user with that role to do it, or to grant the role: proa user grant ${user} root`,
+      hint: `ask a user with that role to do it, or to grant the role: proa user grant ${quoteWord(user)} root --user root`,
     });
   }
   const what = lack.kind === "key" ? shownKey(lack.key) : shownRange(lack.range);
-  const option = lack.kind === "key" ? what : `${shownKey(lack.range.start)} …`;
+  // A grant replaces the role's permission on the same keys, so the suggestion includes the access that the user has.
+  const range = lack.kind === "key" ? { start: lack.key, end: successor(lack.key) } : lack.range;
+  const access = rights.mayRead(range) || rights.mayWrite(range) ? "readwrite" : lack.access;
+  const grant = [access, ...rangeArguments(range), ...(space === defaultSpace ? [] : ["--space", space])];
   return new ProaError(
     "FORBIDDEN",
     `Cannot ${lack.access} ${what}: user ${user} lacks permission to ${lack.access} it`,
     {
-      hint: `root can grant it to one of the roles of ${user}: proa role grant ROLE ${lack.access} ${option}`,
+      hint: `root can grant it to one of the roles of ${user}: proa role grant ROLE ${quoteLine(grant)} --user root`,
     },
   );
+}
+
+/** The arguments of `proa role grant` that cover a range. A range without an end needs the empty prefix. */
+function rangeArguments({ start, end }: KeyRange): readonly string[] {
+  if (end === null || end.length === 0) return ["--prefix", ""];
+  if (Buffer.compare(successor(start), end) === 0) return typedKeys([start]);
+  const last = prefixEnd(start);
+  return last !== null && Buffer.compare(last, end) === 0 ? ["--prefix", ...typedKeys([start])] : typedKeys([start, end]);
+}
+
+function typedKeys(keys: readonly Uint8Array[]): readonly string[] {
+  const texts = keys.flatMap((key) => utf8Text(key) ?? []).filter((text) => !/^-|\p{C}/u.test(text));
+  if (texts.length === keys.length) return texts;
+  return [...keys.map((key) => Buffer.from(key).toString("hex")), "--key-encoding", "hex"];
 }
 
 function shownRange({ start, end }: { readonly start: Uint8Array; readonly end: Uint8Array | null }): string {
