@@ -14,7 +14,8 @@ export function withConnection(text: string, context: Context): string {
   return text.replaceAll(/(?<=^| )proa(?= ([a-z]+)(?: ([a-z-]+))?)/g, (program, first: string, second?: string) => {
     const command = context.commands.find(({ path }) => path[0] === first && (path[1] ?? second) === second);
     if (command === undefined || !usesContext(command.path, {})) return program;
-    const isWanted = (flag = ""): boolean => !present.includes(flag) && (flag !== "--space" || command.inSpace === true);
+    const isWanted = (flag = ""): boolean =>
+      !present.includes(flag) && (flag !== "--space" || command.inSpace === true);
     return quoteLine([program, ...flags.filter((_, at) => isWanted(flags[at - (at % 2)]))]);
   });
 }

@@ -233,7 +233,8 @@ async function answerOrError(
     const target = parseTarget(request.url);
     const isPage = page !== null && target.path === "/" && wantsPage(request);
     // Without a certificate a browser gets the static page, which explains how to sign in, but no member addresses.
-    const lacksCertificate = tls?.needsCertificate === true && request.client.isEncrypted && request.client.certificate === null;
+    const lacksCertificate =
+      tls?.needsCertificate === true && request.client.isEncrypted && request.client.certificate === null;
     if (tls !== null && !(isPage && lacksCertificate)) checkClient(request.client, target.path, tls);
     if (isPage) {
       asked.route = "/";

@@ -28,48 +28,73 @@ function shellOf(demo: LocalDemo) {
   return { ok, follow };
 }
 
-test("suggested commands repair a demo", () =>
-  withDemo(async (demo) => {
-    const { ok, follow } = shellOf(demo);
-    await follow("proa demo status");
-    await ok("proa demo kill 2");
-    await follow("proa demo kill 2");
-    await follow("proa doctor");
-    await follow("proa put a 1 --space app");
-    await ok("proa space set app --quota 1KiB");
-    await follow(`proa put big ${"x".repeat(2000)} --space app`);
-  }), 120_000);
+test(
+  "suggested commands repair a demo",
+  () =>
+    withDemo(async (demo) => {
+      const { ok, follow } = shellOf(demo);
+      await follow("proa demo status");
+      await ok("proa demo kill 2");
+      await follow("proa demo kill 2");
+      await follow("proa doctor");
+      await follow("proa put a 1 --space app");
+      await ok("proa space set app --quota 1KiB");
+      await follow(`proa put big ${"x".repeat(2000)} --space app`);
+    }),
+  120_000,
+);
 
 const noTerminal = missing(["script"]);
 
-test.skipIf(noTerminal !== null)(`suggested commands work with TLS, users and spaces${leftOut(noTerminal)}`, () =>
-  withDemo(async (demo) => {
-    const { ok, follow } = shellOf(demo);
-    await ok("proa demo up --secure --nodes 1; proa role add app; proa user add ada --role app");
-    await follow("proa auth enable");
-    await follow("proa kv ls");
-    await follow("proa kv ls --space app");
-    for (const line of [
-      `put "it's a; key" 1`, "put -- -dash 1", `put ${"ü".repeat(70)} 1`, "put ff00 1 --key-encoding hex",
-      "ls app/", "del --prefix app/ --ignore-missing", "ls --start b --end d", "ls --start x", "kv export --space app", "user ls",
-    ]) await follow(`proa --user ada ${line}`);
-    expect(await ok("proa role show app --json")).toContain('"access":"readwrite","prefix":"app/"');
-    await ok(`proa put big ${"x".repeat(9500)} --space app; proa space set app --quota 10000`);
-    await follow("proa doctor");
+test.skipIf(noTerminal !== null)(
+  `suggested commands work with TLS, users and spaces${leftOut(noTerminal)}`,
+  () =>
+    withDemo(async (demo) => {
+      const { ok, follow } = shellOf(demo);
+      await ok("proa demo up --secure --nodes 1; proa role add app; proa user add ada --role app");
+      await follow("proa auth enable");
+      await follow("proa kv ls");
+      await follow("proa kv ls --space app");
+      for (const line of [
+        `put "it's a; key" 1`,
+        "put -- -dash 1",
+        `put ${"ü".repeat(70)} 1`,
+        "put ff00 1 --key-encoding hex",
+        "ls app/",
+        "del --prefix app/ --ignore-missing",
+        "ls --start b --end d",
+        "ls --start x",
+        "kv export --space app",
+        "user ls",
+      ])
+        await follow(`proa --user ada ${line}`);
+      expect(await ok("proa role show app --json")).toContain('"access":"readwrite","prefix":"app/"');
+      await ok(`proa put big ${"x".repeat(9500)} --space app; proa space set app --quota 10000`);
+      await follow("proa doctor");
 
-    // The current context has no valid user, so the hint works only if it repeats --context.
-    await ok('proa space rm app --yes; eval "$(proa demo env)"; proa context add other --user none; proa context add demo');
-    await follow("script -qec 'proa put a 1 --space app --context demo' /dev/null </dev/null");
-  }), 120_000);
+      // The current context has no valid user, so the hint works only if it repeats --context.
+      await ok(
+        'proa space rm app --yes; eval "$(proa demo env)"; proa context add other --user none; proa context add demo',
+      );
+      await follow("script -qec 'proa put a 1 --space app --context demo' /dev/null </dev/null");
+    }),
+  120_000,
+);
 
 const noNamespace = missing(["unshare", "ip"], { root: true });
 
-test.skipIf(noNamespace !== null)(`a command warns if the demo hides a node on the default port${leftOut(noNamespace)}`, () =>
-  withDemo(async (demo) => {
-    const printed = await shellOf(demo).ok(`unshare -n sh -c 'ip link set lo up
+test.skipIf(noNamespace !== null)(
+  `a command warns if the demo hides a node on the default port${leftOut(noNamespace)}`,
+  () =>
+    withDemo(async (demo) => {
+      const printed = await shellOf(demo).ok(`unshare -n sh -c 'ip link set lo up
       proa node start --data real >log 2>&1 &
       proa wait ready -q; proa demo up --nodes 1 -q
       proa put a 1; proa put a 1 -e 127.0.0.1:5001
       kill $!; wait; proa put a 1'`);
-    expect(printed).toMatch(/^warning: using the demo at .*, not the server at 127.0.0.1:5001.*\nok rev=2\nok rev=2\nok rev=3\n$/);
-  }), 60_000);
+      expect(printed).toMatch(
+        /^warning: using the demo at .*, not the server at 127.0.0.1:5001.*\nok rev=2\nok rev=2\nok rev=3\n$/,
+      );
+    }),
+  60_000,
+);

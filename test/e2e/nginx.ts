@@ -7,7 +7,10 @@ import { inTempDirectory } from "../helpers/temp_directory.ts";
 import { until } from "../helpers/until.ts";
 
 /** Runs `body` while nginx serves `locations` at `front`, a `host:port`. */
-export function withNginx({ front, locations }: { readonly front: string; readonly locations: string }, body: () => Promise<void>): Promise<void> {
+export function withNginx(
+  { front, locations }: { readonly front: string; readonly locations: string },
+  body: () => Promise<void>,
+): Promise<void> {
   return inTempDirectory(async (directory) => {
     const paths = ["client_body", "proxy", "fastcgi", "uwsgi", "scgi"].map((name) => `${name}_temp_path ${directory};`);
     writeFileSync(

@@ -14,24 +14,25 @@ test.skipIf(noNginx !== null)(
   `nginx: a path prefix works, watches stream, and a dropped upgrade is named${leftOut(noNginx)}`,
   () =>
     withCluster(1, async (cluster) => {
-        const front = `127.0.0.1:${await freePort()}`;
-        const pass = `proxy_pass http://127.0.0.1:${cluster.one.service.port}/;`;
-        const upgrade =
-          "proxy_http_version 1.1; proxy_set_header Upgrade $http_upgrade; proxy_set_header Connection $http_connection;";
-const locations = `location /bare/ { ${pass} } location /Full/kv/ { ${pass} ${upgrade} }`;
-await withNginx({ front, locations }, async () => {
-          const through = (path: string, line: string) => proa(["-e", `http://${front}/${path}/`, ...line.split(" ")]);
-          expect((await through("bare", "wait ready --timeout 30s")).status).toBe(0);
-          expect((await through("bare", "put a changed")).stdout).toBe("ok rev=2\n");
-          expect((await through("Full/kv", "lock x -- echo held")).stdout).toBe("held\n");
-          expect((await through("bare", "lock x --timeout 2s -- true")).stderr).toContain("WebSocket upgrade failed");
-          let events = "";
-          for await (const bytes of (await fetch(`http://${front}/bare/v1/watch?key=a&from=2`)).body ?? []) {
-            events += Buffer.from(bytes).toString();
-            if (events.includes("changed")) break;
-          }
-          expect(events).toContain("changed");
-        });}),
+      const front = `127.0.0.1:${await freePort()}`;
+      const pass = `proxy_pass http://127.0.0.1:${cluster.one.service.port}/;`;
+      const upgrade =
+        "proxy_http_version 1.1; proxy_set_header Upgrade $http_upgrade; proxy_set_header Connection $http_connection;";
+      const locations = `location /bare/ { ${pass} } location /Full/kv/ { ${pass} ${upgrade} }`;
+      await withNginx({ front, locations }, async () => {
+        const through = (path: string, line: string) => proa(["-e", `http://${front}/${path}/`, ...line.split(" ")]);
+        expect((await through("bare", "wait ready --timeout 30s")).status).toBe(0);
+        expect((await through("bare", "put a changed")).stdout).toBe("ok rev=2\n");
+        expect((await through("Full/kv", "lock x -- echo held")).stdout).toBe("held\n");
+        expect((await through("bare", "lock x --timeout 2s -- true")).stderr).toContain("WebSocket upgrade failed");
+        let events = "";
+        for await (const bytes of (await fetch(`http://${front}/bare/v1/watch?key=a&from=2`)).body ?? []) {
+          events += Buffer.from(bytes).toString();
+          if (events.includes("changed")) break;
+        }
+        expect(events).toContain("changed");
+      });
+    }),
 );
 
 test(

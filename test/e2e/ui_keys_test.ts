@@ -15,45 +15,64 @@ import { withNginx } from "./nginx.ts";
 proaBinary();
 const reason = browserIsMissing ?? missing(["nginx"]);
 
-test.skipIf(reason !== null)(`the dashboard works under a path prefix${leftOut(reason)}`, async () => {
-  const front = `127.0.0.1:${await freePort()}`;
-  await withCluster(async (cluster) => {
-    const url = `http://${cluster.endpoint(1)}`;
-    using client = connect({ endpoints: [url], timeoutMs: 30_000 });
-    await withNginx({ front, locations: `location /tools/proa/ { proxy_pass ${url}/; }` }, () =>
-      withPage(`http://${front}/tools/proa`, async (page) => {
-        await listsEarlierElections(page, client);
-        await keepsBytes(page, client);
-        await undoesDeletes(page, client);
-        await followsHiddenKey(page, client);
-        await client.put("secret", "x");
-        await limitsUser(page, url);
-        await cluster.kill(1);
-        await page.getByText("Keys and values may be stale: no node responds").waitFor();
-        await page.getByRole("region", { name: "Puts: –" }).waitFor();
-      }),
+test.skipIf(reason !== null)(
+  `the dashboard works under a path prefix${leftOut(reason)}`,
+  async () => {
+    const front = `127.0.0.1:${await freePort()}`;
+    await withCluster(
+      async (cluster) => {
+        const url = `http://${cluster.endpoint(1)}`;
+        using client = connect({ endpoints: [url], timeoutMs: 30_000 });
+        await withNginx({ front, locations: `location /tools/proa/ { proxy_pass ${url}/; }` }, () =>
+          withPage(`http://${front}/tools/proa`, async (page) => {
+            await listsEarlierElections(page, client);
+            await keepsBytes(page, client);
+            await undoesDeletes(page, client);
+            await followsHiddenKey(page, client);
+            await client.put("secret", "x");
+            await limitsUser(page, url);
+            await cluster.kill(1);
+            await page.getByText("Keys and values may be stale: no node responds").waitFor();
+            await page.getByRole("region", { name: "Puts: –" }).waitFor();
+          }),
+        );
+      },
+      1,
+      ["--allowed-hosts", front],
     );
-  }, 1, ["--allowed-hosts", front]);
-}, 120_000);
+  },
+  120_000,
+);
 
-test.skipIf(browserIsMissing !== null)(`a secure demo explains how to sign in, and serves no data${leftOut(browserIsMissing)}`, () =>
-  withDemo(async (demo) => {
-    const url = String((await demo.json("demo up --secure --nodes 1"))["dashboard"]);
-    await withPage(url, async (page) => {
-      await page.getByText("openssl pkcs12 -export").waitFor();
-      const policy = (await page.reload())?.headers()["content-security-policy"];
-      expect(policy).toContain("connect-src 'self' ;");
-      for (const path of ["/v1/kv", "/v1/nodes", "/metrics"])
-        expect(await page.evaluate(async (to) => (await fetch(to)).status, path)).toBe(401);
-    });
-  }), 60_000);
+test.skipIf(browserIsMissing !== null)(
+  `a secure demo explains how to sign in, and serves no data${leftOut(browserIsMissing)}`,
+  () =>
+    withDemo(async (demo) => {
+      const url = String((await demo.json("demo up --secure --nodes 1"))["dashboard"]);
+      await withPage(url, async (page) => {
+        await page.getByText("openssl pkcs12 -export").waitFor();
+        const policy = (await page.reload())?.headers()["content-security-policy"];
+        expect(policy).toContain("connect-src 'self' ;");
+        for (const path of ["/v1/kv", "/v1/nodes", "/metrics"])
+          expect(await page.evaluate(async (to) => (await fetch(to)).status, path)).toBe(401);
+      });
+    }),
+  60_000,
+);
 
 const click = (page: Page, name: string): Promise<void> => page.getByRole("button", { name, exact: true }).click();
 
 /** Shrinks the backlog of the live stream to one event, which a single commit fills. */
 async function listsEarlierElections(page: Page, client: Client): Promise<void> {
   await client.put("app/file", "");
-  await page.route(/events\?last=/, (route) => route.continue({ url: route.request().url().replace(/last=\d+/, "last=1") }));
+  await page.route(/events\?last=/, (route) =>
+    route.continue({
+      url: route
+        .request()
+        .url()
+        .replace(/last=\d+/, "last=1"),
+    }),
+  );
   await page.reload();
   await page.getByRole("log").getByText("elected").first().waitFor();
 }
@@ -62,7 +81,10 @@ async function keepsBytes(page: Page, client: Client): Promise<void> {
   const value = "\uFEFF\na\r\n\0b\rc\n";
   await client.put("app/file", value);
   await page.locator('[data-key="app/file"]').click();
-  for (const [version, typed] of [[2, ""], [3, "d"]] as const) {
+  for (const [version, typed] of [
+    [2, ""],
+    [3, "d"],
+  ] as const) {
     await page.getByText(`version ${version},`).waitFor();
     await click(page, "Edit");
     await page.locator("textarea").press("Control+End");

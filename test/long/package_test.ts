@@ -138,7 +138,11 @@ async function demoRuns(node: string, project: string): Promise<void> {
   }
   try {
     expect(await proa("demo", "up", "--timeout", "60s")).toMatchObject({ status: 0, stderr: "" });
-    expect(withoutPortWarning(await proa("kv", "put", "a", "1"))).toEqual({ status: 0, stdout: "ok rev=2\n", stderr: "" });
+    expect(withoutPortWarning(await proa("kv", "put", "a", "1"))).toEqual({
+      status: 0,
+      stdout: "ok rev=2\n",
+      stderr: "",
+    });
   } finally {
     await proa("demo", "down", "--wipe");
   }

@@ -28,9 +28,7 @@ describe("health", () => {
     const newer = { term: 8, vote: 1, leader: 1 };
     const peers = [peer(2, { active: false }), peer(3)];
     const seen = sample([status(1, { ...newer, role: "leader", peers }), stale, status(3, newer)]);
-    expect(said(seen)).toContain(
-      "Node 1 is the leader. Node 2 is partitioned and still acts as leader of term 7.",
-    );
+    expect(said(seen)).toContain("Node 1 is the leader. Node 2 is partitioned and still acts as leader of term 7.");
     const { nodes, leader: leads } = viewOf(seen);
     expect([leads, nodes.map(({ state }) => state)]).toEqual([1, ["leader", "stale", "follower"]]);
   });
@@ -59,9 +57,7 @@ describe("health", () => {
 
   test("during an election", () => {
     const seen = sample([status(1, { role: "candidate", term: 8, leader: null }), null, status(3, { leader: null })]);
-    expect(said(seen)).toContain(
-      "bad | No leader | Node 1 is campaigning and needs 2 of 3 votes.",
-    );
+    expect(said(seen)).toContain("bad | No leader | Node 1 is campaigning and needs 2 of 3 votes.");
   });
 
   test("where all answer and none can win", () => {
@@ -108,7 +104,11 @@ test("alarms and unavailable spaces change the verdict", () => {
 
 test("keys count as stale unless their node replicates from a leader", () => {
   const statuses = [status(1), leader([peer(1, { active: false }), peer(3)]), status(3)];
-  expect([1, 2, 3].map((asked) => staleReason(sample(statuses, { asked })))).toEqual(["node 1 does not replicate from the leader", null, null]);
+  expect([1, 2, 3].map((asked) => staleReason(sample(statuses, { asked })))).toEqual([
+    "node 1 does not replicate from the leader",
+    null,
+    null,
+  ]);
   expect(staleReason(sample([status(1), null, null]))).toBe("no leader is reachable");
 });
 

@@ -16,11 +16,21 @@ test("an edit keeps the ending of every unchanged line", () => {
 
 test("a listing has each readable key once, and no other key", async () => {
   const read = { space: "default", access: "read" } as const;
-  const ranges = readableRanges([
-    { ...read, start: "x" }, { ...read, prefix: "a/" }, { ...read, key: "a/1" }, { ...read, key_b64: btoa("m") },
-    { ...read, prefix: "b", access: "write" }, { ...read, prefix: "", space: "other" },
-  ], "default");
-  const source = limitedTo(ranges, sourceOf(["a/1", "a/2", "b", "m", "mm", "z"].map((key) => ({ key, mod_revision: 2 }))));
+  const ranges = readableRanges(
+    [
+      { ...read, start: "x" },
+      { ...read, prefix: "a/" },
+      { ...read, key: "a/1" },
+      { ...read, key_b64: btoa("m") },
+      { ...read, prefix: "b", access: "write" },
+      { ...read, prefix: "", space: "other" },
+    ],
+    "default",
+  );
+  const source = limitedTo(
+    ranges,
+    sourceOf(["a/1", "a/2", "b", "m", "mm", "z"].map((key) => ({ key, mod_revision: 2 }))),
+  );
   const list = async (start: string, end: string | null, limit: number) => {
     const { kvs, more } = await source({ start, end, limit });
     return [kvs.map(({ key }) => key).join(), more];

@@ -26,7 +26,9 @@ export async function announce(cluster: LocalCluster, started: Started, context:
   const paused = states.filter(({ isPaused }) => isPaused).map(({ server }) => `node ${String(server.id)} paused`);
   const broken = [...paused, ...(faults === "" ? [] : [faults])].join("; ");
   if (broken !== "") {
-    context.output.note(`warning: faults are still active: ${broken}; heal with: ${demoCommand(cluster, "heal", context)}`);
+    context.output.note(
+      `warning: faults are still active: ${broken}; heal with: ${demoCommand(cluster, "heal", context)}`,
+    );
   }
   warnOfOthers(cluster, started.file, context);
 }

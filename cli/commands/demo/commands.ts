@@ -14,12 +14,9 @@ const nodes = option("number", integer(1, localNodesMax), `number of nodes, 1 to
   defaultText: "the existing cluster's size, or 3",
 });
 
-const transport = option(
-  "kind",
-  choice("tcp", "udp"),
-  "the peer transport: tcp or udp",
-  { defaultText: "the previous transport, or tcp" },
-);
+const transport = option("kind", choice("tcp", "udp"), "the peer transport: tcp or udp", {
+  defaultText: "the previous transport, or tcp",
+});
 
 const secure = flag("enable mutual TLS with generated certificates; stays enabled for later starts");
 
@@ -52,8 +49,7 @@ const foreground = command({
 const up = command({
   path: ["demo", "up"],
   summary: "Start the demo in the background and wait until it is ready",
-  description:
-    "Starts only the nodes that are not running. The default timeout is 30 s.",
+  description: "Starts only the nodes that are not running. The default timeout is 30 s.",
   args: {},
   options: { nodes, transport, secure, etcdPort, dir },
   timeLimit: "step",
@@ -126,8 +122,7 @@ const kill = command({
 const restart = command({
   path: ["demo", "restart"],
   summary: "Restart running or stopped nodes",
-  description:
-    "Waits until each node responds, but not for a leader. The default timeout is 30 s.",
+  description: "Waits until each node responds, but not for a leader. The default timeout is 30 s.",
   args: { nodes: rest(nodeId, "node ids") },
   options: { dir },
   timeLimit: "step",

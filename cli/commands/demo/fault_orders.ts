@@ -52,7 +52,9 @@ async function tellAll({ cluster }: Demo, secret: string, context: Context): Pro
     const isGone = cluster.process(node.id)?.pid !== node.pid; // the next one reads what is written
     if (status !== null || isGone || processIsPaused(node.pid)) continue;
     const restart = demoCommand(cluster, `restart ${String(node.id)}`, context);
-    context.output.note(`warning: node ${String(node.id)} did not respond and may have missed the change; if so: ${restart}`);
+    context.output.note(
+      `warning: node ${String(node.id)} did not respond and may have missed the change; if so: ${restart}`,
+    );
   }
   return answers.find(({ status }) => status !== ok && status !== null)?.node ?? null;
 }

@@ -213,7 +213,10 @@ async function wake(processes: readonly NodeFile[], { deadline }: Context): Prom
 
 function confirmProcesses(done: "paused" | "resumed", processes: readonly NodeFile[], { output }: Context): void {
   const json = processes.map(({ id, pid }) => ({ id, pid }));
-  output.confirmation({ [done]: json }, processes.length === 0 ? "no node was paused" : `${done} ${nodesText(processes)}`);
+  output.confirmation(
+    { [done]: json },
+    processes.length === 0 ? "no node was paused" : `${done} ${nodesText(processes)}`,
+  );
 }
 
 function nodesText(processes: readonly NodeFile[]): string {

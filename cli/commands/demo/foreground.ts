@@ -75,7 +75,11 @@ function promptFor({ layout }: LocalCluster, { file }: Started, { runtime, env, 
 }
 
 function alreadyRuns(cluster: LocalCluster, context: Context): ProaError {
-  return new ProaError("LOCAL_RESOURCE", `Cannot start a demo in ${cluster.layout.directory}: a demo is already running there`, {
-    hint: `check it with: ${demoCommand(cluster, "status", context)}; or start another with --dir DIRECTORY`,
-  });
+  return new ProaError(
+    "LOCAL_RESOURCE",
+    `Cannot start a demo in ${cluster.layout.directory}: a demo is already running there`,
+    {
+      hint: `check it with: ${demoCommand(cluster, "status", context)}; or start another with --dir DIRECTORY`,
+    },
+  );
 }

@@ -161,8 +161,7 @@ export function refuseOthers(
     });
   }
   if (etcdPort !== undefined && etcdPort !== running.etcdPort) {
-    const now =
-      running.etcdPort === undefined ? "do not serve it" : `serve it on port ${String(running.etcdPort)}`;
+    const now = running.etcdPort === undefined ? "do not serve it" : `serve it on port ${String(running.etcdPort)}`;
     const reason = `the nodes running in ${directory} ${now}`;
     throw new ProaError("USAGE", `Cannot serve the etcd API on port ${String(etcdPort)}: ${reason}`, {
       hint: `omit --etcd-port, or stop the demo first: ${demoCommand(cluster, "down", context)}`,

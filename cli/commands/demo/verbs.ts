@@ -107,7 +107,9 @@ export async function stopCluster({ wipe, dir }: Place & { readonly wipe: boolea
   }
   if (wipe) cluster.layout.removeAll();
   const nodes =
-    stopped.length === 0 ? "no node was running" : `stopped ${stopped.length === 1 ? "node" : "nodes"} ${stopped.join(", ")}`;
+    stopped.length === 0
+      ? "no node was running"
+      : `stopped ${stopped.length === 1 ? "node" : "nodes"} ${stopped.join(", ")}`;
   context.output.confirmation(
     { stopped, wiped: wipe },
     `${nodes}; ${wipe ? "deleted" : "kept"} the data in ${directory}`,

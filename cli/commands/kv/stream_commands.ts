@@ -113,7 +113,10 @@ const importKeys = command({
     valueColumn: option("name", text, "the column of a table that holds the values"),
     follow: flag("with the URL of an etcd: keep copying changes until Ctrl-C"),
     delete: flag("delete the keys under --prefix that are not in the input"),
-    yes: flag("accept a prefix without a final separator; with --delete, accept an empty input and do not ask about an empty prefix", "y"),
+    yes: flag(
+      "accept a prefix without a final separator; with --delete, accept an empty input and do not ask about an empty prefix",
+      "y",
+    ),
     ifAbsent: flag("skip keys that exist"),
     dryRun: flag("check the input and show how it differs from the store, without writing"),
   },

@@ -86,11 +86,15 @@ export class View<Output, Input = Output> {
   async incr(key: string, by = 1, options: CallOptions = {}): Promise<number> {
     if (!Number.isSafeInteger(by)) throw wrongType("increment", "an integer", by);
     const full = bytesOf(this.full(key));
-    return this.client.updater.update(full, async (found) => {
-      const text = String(counterSum(full, found, by));
-      await this.codec.decode({ key: full, text });
-      return { text, value: Number(text) };
-    }, options);
+    return this.client.updater.update(
+      full,
+      async (found) => {
+        const text = String(counterSum(full, found, by));
+        await this.codec.decode({ key: full, text });
+        return { text, value: Number(text) };
+      },
+      options,
+    );
   }
 
   /** All entries in key order, read at one revision. */

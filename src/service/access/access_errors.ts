@@ -17,7 +17,10 @@ export const noUser = (): ProaError => unauthorized("authentication is required"
 
 /** The same for a name that does not exist, so that nobody learns which do. */
 export const wrongPassword = (): ProaError =>
-  unauthorized("the name or the password is wrong", "an administrator can set a new password: proa user passwd NAME --user root");
+  unauthorized(
+    "the name or the password is wrong",
+    "an administrator can set a new password: proa user passwd NAME --user root",
+  );
 
 export const badToken = (): ProaError =>
   unauthorized("the token was not issued by this cluster, or the password has changed", newToken);
@@ -50,7 +53,11 @@ export const busy = (): ProaError =>
   });
 
 /** The error for a user that lacks a right, which it names. */
-export function forbidden(user: string, lack: Lack, { space, rights }: { readonly space: string; readonly rights: Rights } = { space: defaultSpace, rights: Rights.none }): ProaError {
+export function forbidden(
+  user: string,
+  lack: Lack,
+  { space, rights }: { readonly space: string; readonly rights: Rights } = { space: defaultSpace, rights: Rights.none },
+): ProaError {
   if (lack.kind === "root") {
     return new ProaError("FORBIDDEN", `Permission denied: user ${user} does not have the role root`, {
       hint: `ask a user with that role to do it, or to grant the role: proa user grant ${quoteWord(user)} root --user root`,
@@ -75,7 +82,9 @@ function rangeArguments({ start, end }: KeyRange): readonly string[] {
   if (end === null || end.length === 0) return ["--prefix", ""];
   if (Buffer.compare(successor(start), end) === 0) return typedKeys([start]);
   const last = prefixEnd(start);
-  return last !== null && Buffer.compare(last, end) === 0 ? ["--prefix", ...typedKeys([start])] : typedKeys([start, end]);
+  return last !== null && Buffer.compare(last, end) === 0
+    ? ["--prefix", ...typedKeys([start])]
+    : typedKeys([start, end]);
 }
 
 function typedKeys(keys: readonly Uint8Array[]): readonly string[] {

@@ -141,8 +141,7 @@ async function give(order: Order): Promise<void> {
   underway.value = null;
   // A node that was told to end itself, and did, has nothing more to say.
   const isSilentByOrder = !answer.ok && answer.status === 0 && order.spares !== undefined;
-  if (!answer.ok && !isSilentByOrder)
-    failure.value = failureText(answer);
+  if (!answer.ok && !isSilentByOrder) failure.value = failureText(answer);
 }
 
 function carryOut({ command, spares }: Order): Promise<Answer<unknown>> {
@@ -164,9 +163,7 @@ function Access(): JSX.Element | null {
   if (demoAccess.value !== "locked") return null;
   return (
     <p class="row small dim">
-      <span>
-        Fault injection needs the demo's secret in the URL. Open the dashboard with
-      </span>
+      <span>Fault injection needs the demo's secret in the URL. Open the dashboard with</span>
       <CommandLine text="proa ui" />
     </p>
   );

@@ -20,7 +20,8 @@ export function App(): JSX.Element {
   if (isSignInNeeded.value) return <SignIn />;
   if (spaceProblem.value !== null) return <MissingSpace />;
   if (cluster === null) return <p class="opening">{lostSince.value === null ? "Connecting…" : <Cure />}</p>;
-  const invitation = demoAccess.value === "open" ? "Select a node or link to inject faults" : "Select a node for details";
+  const invitation =
+    demoAccess.value === "open" ? "Select a node or link to inject faults" : "Select a node for details";
   return (
     <>
       <Header cluster={cluster} />

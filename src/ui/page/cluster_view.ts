@@ -2,7 +2,14 @@
 import type { LinkFault, NodeReply, NodeStatus, Peer, Sample } from "./shapes.ts";
 import * as texts from "./texts.ts";
 import { type Alarm, stopsNode } from "../../lib/alarms.ts";
-import { assess, type Assessment, replicating, spareVoters, unavailableText, type Verdict } from "../../lib/cluster_health.ts";
+import {
+  assess,
+  type Assessment,
+  replicating,
+  spareVoters,
+  unavailableText,
+  type Verdict,
+} from "../../lib/cluster_health.ts";
 
 export type NodeState = "leader" | "follower" | "learner" | "candidate" | "stale" | "paused" | "gone" | "removed";
 
@@ -69,7 +76,9 @@ export function viewOf(sample: Sample, silentSince: (id: number) => number | nul
   const voters = newest?.members.voters ?? sample.nodes.map(({ id }) => id);
   const ids = new Set([...voters, ...(newest?.members.learners ?? []), ...(newest?.members.outgoing ?? [])]);
   const replies = sample.nodes.filter(({ id, status }) => ids.has(id) || (status !== null && status.role !== "none"));
-  const nodes = replies.map((reply) => withAlarms(nodeOf(reply, { sample, leading, voters, silentSince }), assessment.alarms));
+  const nodes = replies.map((reply) =>
+    withAlarms(nodeOf(reply, { sample, leading, voters, silentSince }), assessment.alarms),
+  );
   const up = assessment.activeVoters.length;
   const quorum = Math.floor(voters.length / 2) + 1;
   const links = linksOf(nodes, sample.demo?.links ?? []);
@@ -144,8 +153,7 @@ function nodeOf(reply: NodeReply, { sample, leading, voters, silentSince }: Arou
   const shared = { id, service, isVoter, status, peer };
   if (status === null) {
     const process = sample.demo?.nodes.find((node) => node.id === id)?.state ?? null;
-    if (process === "paused")
-      return { ...shared, state: "paused", label: "paused", note: "The process is suspended." };
+    if (process === "paused") return { ...shared, state: "paused", label: "paused", note: "The process is suspended." };
     const since = silentSince(id);
     const heard = peer?.active === true ? " It still responds to the leader." : "";
     const ago = since === null ? "" : ` for ${texts.duration(sample.at - since)}`;
@@ -256,7 +264,10 @@ function healthOf(assessment: Assessment<NodeStatus>, condition: Condition): Hea
   return { ...headings[verdict], sentence: sentences.join(" ") };
 }
 
-function explanation({ verdict, leader, activeVoters }: Assessment<NodeStatus>, condition: Condition): readonly string[] {
+function explanation(
+  { verdict, leader, activeVoters }: Assessment<NodeStatus>,
+  condition: Condition,
+): readonly string[] {
   const { nodes, voters, quorum } = condition;
   if (verdict === "unreachable") return ["No node that hosts this space responds."];
   const problems = nodes.flatMap((node) => problemOf(node, leader, condition) ?? []);
@@ -269,7 +280,9 @@ function explanation({ verdict, leader, activeVoters }: Assessment<NodeStatus>, 
   const inService = replicating(leader).filter((id) => !voters.includes(id) || activeVoters.includes(id));
   const spare = spareVoters(leader.members, inService);
   const tolerance =
-    spare === 0 ? "Writes stop if an active voter fails." : `The cluster tolerates ${texts.plural(spare, "node failure")}.`;
+    spare === 0
+      ? "Writes stop if an active voter fails."
+      : `The cluster tolerates ${texts.plural(spare, "node failure")}.`;
   return [`Node ${String(leader.node_id)} is the leader.`, ...problems, tolerance];
 }
 

@@ -85,9 +85,7 @@ const steps = new Set<string>(
   Object.keys(logKinds).filter((kind) => logKinds[kind as keyof typeof logKinds] === "step"),
 );
 const rareTopics: readonly Topic[] = ["election", "members", "peers", "faults", "node"];
-const news = [...rareTopics,
-  ...Object.keys(logKinds).filter((kind) => !steps.has(kind)),
-];
+const news = [...rareTopics, ...Object.keys(logKinds).filter((kind) => !steps.has(kind))];
 
 /** The kinds of the smaller topics; all others are about elections where they speak of votes and leaders, else about the log. */
 const topicOf: Partial<Record<EventKind, Topic>> = {

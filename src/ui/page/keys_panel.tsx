@@ -39,9 +39,7 @@ export function KeysPanel(): JSX.Element {
     <section id="keys" class="panel" aria-label="Keys">
       <div class="head">
         <h2>Keys</h2>
-        <span class="dim">
-          {revision === null ? "" : isEmpty ? "none yet" : summary}
-        </span>
+        <span class="dim">{revision === null ? "" : isEmpty ? "none yet" : summary}</span>
         <span class="grow" />
         <input
           id="find"
@@ -60,9 +58,7 @@ export function KeysPanel(): JSX.Element {
           Put a key
         </button>
       </div>
-      {staleness.value !== null && (
-        <p class="small warning inset">Keys and values may be stale: {staleness.value}.</p>
-      )}
+      {staleness.value !== null && <p class="small warning inset">Keys and values may be stale: {staleness.value}.</p>}
       {staleness.value === null && problem !== null && (
         <p class="small error inset" role="alert">
           {problem}
@@ -147,9 +143,7 @@ function Tree(): JSX.Element {
             ))}
           </div>
         </div>
-        {rows.length === 0 && keys.listedRevision.value !== null && (
-          <p class="dim small nothing">No matching keys.</p>
-        )}
+        {rows.length === 0 && keys.listedRevision.value !== null && <p class="dim small nothing">No matching keys.</p>}
       </div>
     </div>
   );

@@ -76,8 +76,7 @@ function lossOf({ state, isVoter, peer }: NodeView, { up, quorum, leader }: Clus
       : `Node ${String(leader)} remains the leader: this node is not an active voter.`;
   const spare = up - 1 - quorum;
   if (spare < 0) return "The cluster loses its quorum: writes stop until a node is back.";
-  const after =
-    spare === 0 ? "A further failure stops writes." : `After that ${texts.count(spare)} more can fail.`;
+  const after = spare === 0 ? "A further failure stops writes." : `After that ${texts.count(spare)} more can fail.`;
   return state === "leader"
     ? `The others elect a new leader. ${after}`
     : `Node ${String(leader)} remains the leader. ${after}`;

@@ -28,7 +28,12 @@ function CertificateSteps({ reason }: { readonly reason: string }): JSX.Element 
     <div class="panel form sign-in steps">
       <h1>Sign in with a client certificate</h1>
       <p class="dim">{reason}.</p>
-      <p>1. {isDemo ? "Find the demo's certificate (add --dir if you used it):" : "Issue a certificate with the cluster's CA:"}</p>
+      <p>
+        1.{" "}
+        {isDemo
+          ? "Find the demo's certificate (add --dir if you used it):"
+          : "Issue a certificate with the cluster's CA:"}
+      </p>
       <CommandLine text={isDemo ? 'eval "$(proa demo env)"' : "proa cert client NAME"} />
       <p>2. Convert it for the browser:</p>
       <CommandLine text={`openssl pkcs12 -export ${files} -out proa.p12`} />
