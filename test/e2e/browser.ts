@@ -4,6 +4,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { chromium, type Page } from "playwright-core";
 
+export type { Page };
+
 const places = ["/usr/bin/chromium", "/usr/bin/chromium-browser", "/usr/bin/google-chrome"];
 /** Null where there is none. */
 export const browserProgram = process.env["CHROMIUM"] ?? places.find((path) => existsSync(path)) ?? null;

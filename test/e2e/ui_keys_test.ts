@@ -1,13 +1,12 @@
 /** Everyday work in the dashboard, in a real browser: behind a proxy, as a limited user, and after the node is lost. */
 import { expect, test } from "bun:test";
-import type { Page } from "playwright-core";
 import { type Client, connect } from "../../src/mod.ts";
 import { send } from "../api/users.ts";
 import { proaBinary } from "../helpers/binary.ts";
 import { freePort } from "../helpers/free_port.ts";
 import { leftOut, missing } from "../helpers/tools.ts";
 import { until } from "../helpers/until.ts";
-import { browserIsMissing, withPage } from "./browser.ts";
+import { browserIsMissing, type Page, withPage } from "./browser.ts";
 import { withCluster } from "./cluster.ts";
 import { withDemo } from "./local_demo.ts";
 import { withNginx } from "./nginx.ts";

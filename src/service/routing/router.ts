@@ -157,7 +157,7 @@ export class Router {
     const tryNext = (reason: string): void => {
       const host = hosts.shift();
       if (host === undefined)
-        return done(failed(new ProaError("NO_LEADER", `Cannot watch: ${reason}`, { hint: "proa space show" })));
+        return done(failed(new ProaError("NO_LEADER", `Cannot watch: ${reason}`, { hint: "proa space ls" })));
       this.send(host, frame, (outcome) => {
         if (isCancelled) return;
         if (outcome.kind === "done") done({ ...outcome.response, kind: "done" });
