@@ -7,15 +7,15 @@ import { connectionFlags } from "./connection_options.ts";
 import { usesContext } from "./contexts.ts";
 
 /** Adds the connection flags to each client command in `text`. Only at a terminal: scripts get a constant text. */
-export function withConnection(text: string, context: Context): string {
+export function withConnection(text: string, context: Context, omitted: readonly string[] = []): string {
   if (!stdoutIsTerminal() || context.output.mode !== "table") return text;
   const flags = connectionFlags(context);
-  const present = text.split(" ").map((word) => (word === "-e" ? "--endpoints" : word));
+  const skipped = [...omitted, ...text.split(" ")].map((word) => (word === "-e" ? "--endpoints" : word));
   return text.replaceAll(/(?<=^| )proa(?= ([a-z]+)(?: ([a-z-]+))?)/g, (program, first: string, second?: string) => {
     const command = context.commands.find(({ path }) => path[0] === first && (path[1] ?? second) === second);
     if (command === undefined || !usesContext(command.path, {})) return program;
     const isWanted = (flag = ""): boolean =>
-      !present.includes(flag) && (flag !== "--space" || command.inSpace === true);
+      !skipped.includes(flag) && (flag !== "--space" || command.inSpace === true);
     return quoteLine([program, ...flags.filter((_, at) => isWanted(flags[at - (at % 2)]))]);
   });
 }
@@ -23,5 +23,6 @@ export function withConnection(text: string, context: Context): string {
 /** The same error, with {@link withConnection} applied to its hint. */
 export function withConnectedHint(error: unknown, context: Context): unknown {
   if (!(error instanceof ProaError) || error.hint === undefined) return error;
-  return Object.assign(error, { hint: withConnection(error.hint, context) });
+  const omitted = error.code === "FORBIDDEN" || error.code === "UNAUTHORIZED" ? ["--user"] : []; // another user must act
+  return Object.assign(error, { hint: withConnection(error.hint, context, omitted) });
 }

@@ -72,7 +72,11 @@ test.skipIf(noTerminal !== null)(
       await ok(`proa put big ${"x".repeat(9500)} --space app; proa space set app --quota 10000`);
       await follow("proa doctor");
 
-      // The current context has no valid user, so the hint works only if it repeats --context.
+      // As after node start --init, the administrator has only a certificate.
+    await ok("proa user rm root; proa user revoke ada root");
+    await follow("script -qec 'proa put other 1 --user ada' /dev/null </dev/null");
+
+    // The current context has no valid user, so the hint works only if it repeats --context.
       await ok(
         'proa space rm app --yes; eval "$(proa demo env)"; proa context add other --user none; proa context add demo',
       );

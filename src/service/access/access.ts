@@ -101,7 +101,7 @@ export class Access {
     else if (identity.expiresAt <= now) return expiredToken();
     if (decided?.rules === rules && decided.space === space) return decided.rights;
     const user = rules.users.get(identity.name);
-    if (identity.since === null && user === undefined) return unknownCertificate(identity.name);
+    if (identity.since === null && user === undefined) return unknownCertificate(identity.name, this.rules);
     if (user === undefined || (identity.since !== null && identity.since !== user.since))
       return identity.expiresAt === Infinity ? wrongPassword() : badToken();
     const rights = rules.rightsOf(user, space);
@@ -114,7 +114,7 @@ export class Access {
     if (need === "nothing" || !this.rules.enabled) return null;
     const rights = this.rightsOf(caller);
     if (!(rights instanceof Rights)) return rights;
-    return need !== "root" || rights.isRoot ? null : forbidden(caller.user ?? "", { kind: "root" });
+    return need !== "root" || rights.isRoot ? null : forbidden(caller.user ?? "", { kind: "root" }, { rules: this.rules, rights });
   }
 
   /** The same for valid commands or queries. */
@@ -129,7 +129,7 @@ export class Access {
     if (!(rights instanceof Rights)) return rights;
     const lack = kind === "write" ? lackOfCommands(body, rights) : lackOfQueries(body, rights);
     if (lack?.kind === "root" && isOwnPassword(caller, body)) return null;
-    return lack === null ? null : forbidden(caller.user ?? "", lack, { space, rights });
+    return lack === null ? null : forbidden(caller.user ?? "", lack, { rules: this.rules, rights, space });
   }
 
   problemWithQuery(caller: Caller, query: Query, space: string = defaultSpace): ProaError | null {
@@ -137,7 +137,7 @@ export class Access {
     const rights = this.rightsOf(caller, space);
     if (!(rights instanceof Rights)) return rights;
     const lack = lackOfQuery(query, rights);
-    return lack === null ? null : forbidden(caller.user ?? "", lack, { space, rights });
+    return lack === null ? null : forbidden(caller.user ?? "", lack, { rules: this.rules, rights, space });
   }
 
   /** Why an answer may not leave, although its question was allowed: it names keys of a lease that the client may not read. */

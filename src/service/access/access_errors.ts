@@ -1,6 +1,7 @@
 /** Why a client is not served: it has not proved who it is (401), or may not do what it asks for (403). */
 import type { Lack } from "../../auth/permits.ts";
-import { Rights } from "../../auth/rights.ts";
+import type { Rights } from "../../auth/rights.ts";
+import type { Rules } from "../../auth/rules.ts";
 import { shownKey, utf8Text } from "../../client/keys/key_text.ts";
 import { ProaError } from "../../lib/errors.ts";
 import { prefixEnd, successor } from "../../lib/key_order.ts";
@@ -19,7 +20,7 @@ export const noUser = (): ProaError => unauthorized("authentication is required"
 export const wrongPassword = (): ProaError =>
   unauthorized(
     "the name or the password is wrong",
-    "an administrator can set a new password: proa user passwd NAME --user root",
+    "an administrator can set a new password: proa user passwd NAME",
   );
 
 export const badToken = (): ProaError =>
@@ -33,10 +34,10 @@ export const badAuthorization = (): ProaError =>
     "send Authorization: Bearer TOKEN, or name and password as Basic",
   );
 
-export const unknownCertificate = (name: string): ProaError =>
+export const unknownCertificate = (name: string, rules: Rules): ProaError =>
   unauthorized(
     `the client certificate is for ${JSON.stringify(name)}, and there is no such user`,
-    `sign in with --user, or add the user: proa user add ${quoteWord(name)} --no-password --role ${name === "admin" ? "root" : "ROLE"} --user root`,
+    `sign in with --user, or add the user: proa user add ${quoteWord(name)} --no-password --role ${name === "admin" ? "root" : "ROLE"}${asRoot(rules)}`,
   );
 
 export function barred(from: string, waitMs: number): ProaError {
@@ -56,11 +57,11 @@ export const busy = (): ProaError =>
 export function forbidden(
   user: string,
   lack: Lack,
-  { space, rights }: { readonly space: string; readonly rights: Rights } = { space: defaultSpace, rights: Rights.none },
+  { rules, rights, space = defaultSpace }: { readonly rules: Rules; readonly rights: Rights; readonly space?: string },
 ): ProaError {
   if (lack.kind === "root") {
     return new ProaError("FORBIDDEN", `Permission denied: user ${user} does not have the role root`, {
-      hint: `ask a user with that role to do it, or to grant the role: proa user grant ${quoteWord(user)} root --user root`,
+      hint: `ask a user with that role to do it, or to grant the role: proa user grant ${quoteWord(user)} root${asRoot(rules)}`,
     });
   }
   const what = lack.kind === "key" ? shownKey(lack.key) : shownRange(lack.range);
@@ -72,9 +73,14 @@ export function forbidden(
     "FORBIDDEN",
     `Cannot ${lack.access} ${what}: user ${user} lacks permission to ${lack.access} it`,
     {
-      hint: `root can grant it to one of the roles of ${user}: proa role grant ROLE ${quoteLine(grant)} --user root`,
+      hint: `root can grant it to one of the roles of ${user}: proa role grant ROLE ${quoteLine(grant)}${asRoot(rules)}`,
     },
   );
+}
+
+/** The flag that runs a suggested command as root. Without a password, root signs in with its certificate instead. */
+function asRoot({ users }: Rules): string {
+  return (users.get("root")?.digest.length ?? 0) > 0 ? " --user root" : "";
 }
 
 /** The arguments of `proa role grant` that cover a range. A range without an end needs the empty prefix. */
