@@ -73,10 +73,10 @@ test.skipIf(noTerminal !== null)(
       await follow("proa doctor");
 
       // As after node start --init, the administrator has only a certificate.
-    await ok("proa user rm root; proa user revoke ada root");
-    await follow("script -qec 'proa put other 1 --user ada' /dev/null </dev/null");
+      await ok("proa user rm root; proa user revoke ada root");
+      await follow("script -qec 'proa put other 1 --user ada' /dev/null </dev/null");
 
-    // The current context has no valid user, so the hint works only if it repeats --context.
+      // The current context has no valid user, so the hint works only if it repeats --context.
       await ok(
         'proa space rm app --yes; eval "$(proa demo env)"; proa context add other --user none; proa context add demo',
       );

@@ -114,7 +114,9 @@ export class Access {
     if (need === "nothing" || !this.rules.enabled) return null;
     const rights = this.rightsOf(caller);
     if (!(rights instanceof Rights)) return rights;
-    return need !== "root" || rights.isRoot ? null : forbidden(caller.user ?? "", { kind: "root" }, { rules: this.rules, rights });
+    return need !== "root" || rights.isRoot
+      ? null
+      : forbidden(caller.user ?? "", { kind: "root" }, { rules: this.rules, rights });
   }
 
   /** The same for valid commands or queries. */

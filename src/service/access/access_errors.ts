@@ -18,10 +18,7 @@ export const noUser = (): ProaError => unauthorized("authentication is required"
 
 /** The same for a name that does not exist, so that nobody learns which do. */
 export const wrongPassword = (): ProaError =>
-  unauthorized(
-    "the name or the password is wrong",
-    "an administrator can set a new password: proa user passwd NAME",
-  );
+  unauthorized("the name or the password is wrong", "an administrator can set a new password: proa user passwd NAME");
 
 export const badToken = (): ProaError =>
   unauthorized("the token was not issued by this cluster, or the password has changed", newToken);
