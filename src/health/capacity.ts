@@ -79,7 +79,7 @@ export class Capacity {
     this.spareBytes = space.available - needed;
     if (this.spareBytes < 0) this.spareBytes += disk.usage().partialSnapshots;
     if (this.spareBytes >= (this.diskAlarm === null ? 0 : this.marginBytes / 8)) return null;
-    disk.releaseReserveIfFull();
+    disk.shrinkReserveIfFull();
     return this.alarm("NOSPACE", `is low on disk space: ${mib(space.available)} free, ${mib(needed)} needed`);
   }
 

@@ -1,12 +1,13 @@
 /** Free space of a data directory, and the reserve file that lets a node start and delete keys on a full disk. */
 import { randomBytes } from "node:crypto";
-import { rmSync, statfsSync, statSync, writeFileSync } from "node:fs";
+import { rmSync, statfsSync, statSync, truncateSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { isFileError, namesIn } from "./files.ts";
 import { databaseFile } from "./sqlite_database.ts";
 
-/** Room for a full write-ahead log and its checkpoint. */
-const reserveBytesMax = 8 * 1024 * 1024;
+/** Room for a full write-ahead log and its checkpoint, plus the share that is kept for the next start. */
+const reserveBytesMax = 10 * 1024 * 1024;
+const startShare = 1 / 5;
 
 export class DiskSpace {
   private readonly reserve: string;
@@ -42,9 +43,21 @@ export class DiskSpace {
     if ((this.measure()?.available ?? Infinity) < sizeOf(this.reserve)) rmSync(this.reserve, { force: true });
   }
 
+  /** The same for a running node. It keeps a part for its next start, because another program may take what is freed. */
+  shrinkReserveIfFull(): void {
+    const [size, kept] = [sizeOf(this.reserve), Math.floor(this.reserveBytes() * startShare)];
+    if (size <= kept || (this.measure()?.available ?? Infinity) >= size) return;
+    try {
+      truncateSync(this.reserve, kept);
+    } catch (error) {
+      if (!isFileError(error)) throw error;
+      this.releaseReserveIfFull(); // a copy-on-write file system may need space to truncate
+    }
+  }
+
   /** Creates the reserve if it is missing and fits into `spareBytes`. A failure is left for the next call. */
   ensureReserve(spareBytes: number): void {
-    const bytes = Math.min(reserveBytesMax, Math.floor((this.measure()?.size ?? 0) / 8));
+    const bytes = this.reserveBytes();
     if (spareBytes < bytes || sizeOf(this.reserve) >= bytes) return;
     try {
       // Zeros would take no space on a file system that compresses.
@@ -52,6 +65,10 @@ export class DiskSpace {
     } catch (error) {
       if (!isFileError(error)) throw error;
     }
+  }
+
+  private reserveBytes(): number {
+    return Math.min(reserveBytesMax, Math.floor((this.measure()?.size ?? 0) / 8));
   }
 }
 
