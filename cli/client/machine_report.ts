@@ -20,6 +20,8 @@ export interface CertificateReport {
   readonly name: string;
   /** Milliseconds since 1970. */
   readonly until: number;
+  /** The start of the validity. Older builds do not report it. */
+  readonly from: number | null;
 }
 
 export interface StartReport {
@@ -90,7 +92,8 @@ function certificatesIn(value: unknown): readonly CertificateReport[] {
   return (Array.isArray(value) ? value : []).flatMap((each: unknown) => {
     if (!isRecord(each)) return [];
     const until = Date.parse(String(each["until"]));
-    return Number.isNaN(until) ? [] : [{ kind: String(each["kind"]), name: String(each["name"]), until }];
+    const from = typeof each["from"] === "string" ? Date.parse(each["from"]) : null;
+    return Number.isNaN(until) ? [] : [{ kind: String(each["kind"]), name: String(each["name"]), from, until }];
   });
 }
 

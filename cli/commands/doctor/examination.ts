@@ -13,6 +13,7 @@ import type { NodeReport, PeerReport } from "../../../src/client/node_status.ts"
 import { ProaError } from "../../../src/lib/errors.ts";
 import { isRecord, parseJson } from "../../../src/lib/json.ts";
 import { sleep } from "../../../src/lib/sleep.ts";
+import { isMemberName } from "../../../src/net/tls/member_certificate.ts";
 import { machineId } from "../../../src/runtime/machine.ts";
 import { type BackupStatus, backupStatusShape } from "../../../src/service/backup/schedule.ts";
 
@@ -37,11 +38,13 @@ export interface Examination {
   /** The machine on which the doctor runs; null where the system does not tell. */
   readonly here: string | null;
   /** The certificate that the doctor shows to nodes; null where it shows none. */
-  readonly ownCertificate: { readonly name: string; readonly until: number } | null;
+  readonly ownCertificate: { readonly name: string; readonly from: number; readonly until: number } | null;
   /** The version of the program that the doctor is. */
   readonly version: string;
   /** Whether the cluster is this user's demo. */
   readonly isDemo: boolean;
+  /** Whether the cluster was created with `--init`. Known only with the role root. */
+  readonly isManaged: boolean;
 }
 
 /** A space, as far as it shows whether it serves. */
@@ -102,6 +105,7 @@ export async function examine(context: Context): Promise<Examination> {
     here: machineId(),
     ownCertificate: await ownCertificateOf(context),
     version: productVersion,
+    isManaged: [...machines.values()].some(({ certificates }) => certificates.some(({ name }) => isMemberName(name))),
     isDemo: context.globals.endpoints === null && (demoServices(context.env) !== null || seen.reports.length === 0),
   };
 }
@@ -113,8 +117,8 @@ async function ownCertificateOf(context: Context): Promise<Examination["ownCerti
     import("../../../src/net/tls/pem.ts"),
     import("../../../src/net/tls/inspect.ts"),
   ]);
-  const { name, until } = factsOf(parseCertificate(readPemFile(path).certificates[0] ?? "", path));
-  return { name, until: until.getTime() };
+  const { name, from, until } = factsOf(parseCertificate(readPemFile(path).certificates[0] ?? "", path));
+  return { name, from: from.getTime(), until: until.getTime() };
 }
 
 async function refuseOtherPorts({ silent }: Survey): Promise<void> {

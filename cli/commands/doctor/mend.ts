@@ -3,8 +3,9 @@ import type { Examination } from "./examination.ts";
 import { quoteLine } from "../../../src/lib/shell_quote.ts";
 
 /** Starts `ids` again. A demo knows how; elsewhere only the directory is missing. */
-export function startAgain({ isDemo, reports }: Examination, ids: readonly number[]): string {
+export function startAgain({ isDemo, isManaged, reports }: Examination, ids: readonly number[]): string {
   if (isDemo) return "proa demo up";
+  if (isManaged) return "proa node start --data DIRECTORY …";
   return `proa node start --id ${ids.length === 1 ? ids.join() : "ID"} --servers ${serverList(reports)} --data DIRECTORY`;
 }
 

@@ -4,7 +4,7 @@ import type { Subject, Validity } from "./issue.ts";
 
 export const certificateLifetimeMsDefault = 365 * 86_400_000;
 /** Certificates are backdated, so that a host whose clock is behind accepts them. */
-const backdateMs = 3_600_000;
+export const backdateMs = 3_600_000;
 /** User names cannot contain a colon, so a member's certificate never authenticates a user. */
 const namePrefix = "node:";
 
@@ -22,9 +22,13 @@ export function memberSubject({ id, clusterId }: MemberName, hosts: readonly str
   };
 }
 
+export function isMemberName(commonName: string): boolean {
+  return commonName.startsWith(namePrefix);
+}
+
 /** The member that a certificate was issued to; null for any other certificate. */
 export function memberNamedBy({ commonName, organizations, isServer }: ClientCertificate): MemberName | null {
-  if (!isServer || !commonName.startsWith(namePrefix)) return null;
+  if (!isServer || !isMemberName(commonName)) return null;
   return { id: Number(commonName.slice(namePrefix.length)), clusterId: organizations[0] ?? "" };
 }
 

@@ -8,6 +8,7 @@ import { ProaError } from "../../lib/errors.ts";
 export interface ShownCertificate {
   readonly kind: "node" | "authority";
   readonly name: string;
+  readonly from: Date;
   readonly until: Date;
 }
 

@@ -8,6 +8,8 @@ interface Shared {
   readonly check: string;
   readonly severity: Severity;
   readonly of: (report: NodeReport, found: Examination) => string | null;
+  /** Sorts the preferred value first. Among equals, the most common value is preferred. */
+  readonly order?: (a: string, b: string) => number;
   readonly many: string;
   /** What follows from it. */
   readonly so: string;
@@ -41,6 +43,7 @@ const shared: readonly Shared[] = [
     check: "versions",
     severity: "warning",
     of: ({ version }) => version,
+    order: (a, b) => releaseOf(b).localeCompare(releaseOf(a), "en", { numeric: true }),
     many: "versions",
     so: "an upgrade is not finished",
     mend: (found, { id }) => restartWith(found, id, "INSTALL_THE_NEWER_BUILD && proa node start …"),
@@ -58,14 +61,19 @@ const shared: readonly Shared[] = [
   },
 ];
 
+/** A version without its commit, which has no order. */
+function releaseOf(version: string): string {
+  return version.replace(/\+.*/, "");
+}
+
 export function agreementFindings(found: Examination): readonly Finding[] {
-  return shared.flatMap(({ check, severity, of, many, so, mend }): readonly Finding[] => {
+  return shared.flatMap(({ check, severity, of, order = () => 0, many, so, mend }): readonly Finding[] => {
     const told = found.reports.flatMap((report) => {
       const value = of(report, found);
       return value === null ? [] : [{ id: report.node_id, value }];
     });
     const groups = [...Map.groupBy(told, ({ value }) => value)].sort(
-      ([a, x], [b, y]) => y.length - x.length || (a < b ? 1 : -1),
+      ([a, x], [b, y]) => order(a, b) || y.length - x.length || (a < b ? 1 : -1),
     );
     const [usual, ...odd] = groups;
     const [first] = odd.flatMap(([, nodes]) => nodes);

@@ -1,6 +1,9 @@
 /** Certificates that end soon, those of nodes and the one that the doctor itself shows. */
 import type { Examination } from "../examination.ts";
 import { nodesText, type Finding, type Severity } from "../finding.ts";
+import type { CertificateReport } from "../../../client/machine_report.ts";
+import { rootRole } from "../../../../src/auth/rules.ts";
+import { backdateMs, isMemberName } from "../../../../src/net/tls/member_certificate.ts";
 import { instantText } from "../../../../src/net/tls/instant.ts";
 
 const dayMs = 86_400_000;
@@ -8,9 +11,14 @@ const dayMs = 86_400_000;
 const soonMs = 30 * dayMs;
 const verySoonMs = 3 * dayMs;
 
-export function certificateFindings({ machines, ownCertificate, reports }: Examination): readonly Finding[] {
+export function certificateFindings({ machines, ownCertificate, reports, isManaged }: Examination): readonly Finding[] {
+  // A managed node renews its certificates after half of their lifetime, which may be shorter than `soonMs`.
+  const endsSoon = ({ name, from, until }: Omit<CertificateReport, "kind">): boolean => {
+    const isRenewed = isManaged && from !== null && (isMemberName(name) || name === rootRole);
+    return until - Date.now() < Math.min(soonMs, isRenewed ? (until - from - backdateMs) / 3 : Infinity);
+  };
   const shown = [...machines].flatMap(([id, { certificates }]) => certificates.map((it) => ({ id, ...it })));
-  const ending = shown.filter(({ until }) => until - Date.now() < soonMs);
+  const ending = shown.filter(endsSoon);
   const servers = reports[0]?.servers.map(
     ({ id, replicate, service }) => `${id},${replicate ?? "HOST:PORT"},${service}`,
   );
@@ -25,13 +33,15 @@ export function certificateFindings({ machines, ownCertificate, reports }: Exami
       const what = isNode
         ? `the certificate ${name} of ${nodesText(nodes)}`
         : `the CA ${name}, which ${nodesText(nodes)} trust${nodes.length === 1 ? "s" : ""},`;
+      if (isNode && isManaged)
+        return [finding(what, { until, nodes, here: false, command: "grep 'cannot renew' LOG_OF_THE_NODE" })];
       const command = isNode
         ? `proa cert node --servers '${servers?.join(";") ?? "LIST"}', and copy the files to their nodes`
         : "proa cert ca --renew, and give ca.crt to all nodes and clients";
       return [finding(what, { until, nodes, here: false, command })];
     },
   );
-  if (ownCertificate === null || ownCertificate.until - Date.now() >= soonMs) return findings;
+  if (ownCertificate === null || !endsSoon(ownCertificate)) return findings;
   const { name, until } = ownCertificate;
   const what = `the client certificate ${name}`;
   return [...findings, finding(what, { until, nodes: [], here: true, command: `proa cert client ${name}` })];

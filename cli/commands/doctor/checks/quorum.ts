@@ -44,14 +44,14 @@ function votersFinding(found: Examination, missing: readonly NodeRow[]): readonl
 }
 
 /** A cluster that was made so: one node is a choice, two are worse than one. */
-function tooFew({ view, reports }: Examination): Finding {
+function tooFew({ view, reports, isManaged }: Examination): Finding {
   const { voters } = view;
   const id = Math.max(0, ...(reports[0]?.servers ?? []).map((server) => server.id)) + 1;
   const message =
     voters === 1
       ? "the cluster has one voter: it tolerates no failure; three voters tolerate one"
       : "the cluster has two voters: it stops when either fails; three voters tolerate one failure";
-  const command = `proa cluster add ${id} HOST:PORT`;
+  const command = isManaged ? "proa token create; on a new host: proa node start --join HOST --token TOKEN" : `proa cluster add ${id} HOST:PORT`;
   return { ...common, severity: voters === 1 ? "advice" : "warning", nodes: [], message, command };
 }
 

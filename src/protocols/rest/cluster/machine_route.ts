@@ -44,9 +44,10 @@ export const getMachine: Handler = async ({ context, target, caller }) => {
       log_bytes: data.log,
       snapshots_bytes: data.snapshots,
     },
-    certificates: (isRoot ? context.certificates() : []).map(({ kind, name, until }) => ({
+    certificates: (isRoot ? context.certificates() : []).map(({ kind, name, from, until }) => ({
       kind,
       name,
+      from: from.toISOString(),
       until: until.toISOString(),
     })),
     sync_ms: syncMs === null ? null : Math.round(syncMs * 100) / 100,

@@ -358,7 +358,7 @@ export const machine = z.object({
     .nullable(),
   certificates: z
     .array(z.record(z.string(), text))
-    .describe("the certificates in use: kind (node or authority), name and expiry"),
+    .describe("the certificates in use: kind (node or authority), name, from and until"),
   sync_ms: z.number().nullable().describe("with sync=true: the latency of a small disk write, capped at 1500"),
 });
 
