@@ -1,9 +1,12 @@
 /** `--init`, join tokens, and what a node does about its own security. test/long/hosts_test.ts uses separate hosts. */
 import { expect, test } from "bun:test";
-import { readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { existsSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { connect, createServer } from "node:net";
 import { join } from "node:path";
 import { freePorts } from "../helpers/free_port.ts";
 import { inTempDirectory } from "../helpers/temp_directory.ts";
+import { leftOut, missing } from "../helpers/tools.ts";
+import { until } from "../helpers/until.ts";
 import { Host } from "./host.ts";
 
 /** A host on loopback. `at` is its pair of addresses. */
@@ -133,6 +136,76 @@ test(
     await a.start("proa node start --data n --insecure", "http://");
     await a.kill();
     await a.fails("proa node start --data n --listen 0.0.0.0", 2, "accepts any sender");
+  }),
+  120_000,
+);
+
+test(
+  "a repair without the role root and a replacement without a space's quorum change nothing",
+  withHosts(async (a, b, c) => {
+    await a.start(`proa node start --init --advertise ${a.at} --cert-lifetime 7d`);
+    const { stdout: findings } = await a.run("proa doctor");
+    expect(findings).not.toContain("expires");
+    expect(findings).toContain("proa token create");
+    const joinAs = `proa node start --join ${a.service} --token ${await a.token()} --advertise`;
+    for (const host of [b, c]) await host.start(`${joinAs} ${host.at}`, "is a voter");
+
+    await a.ok("proa user add ada:password");
+    await c.fails(`proa node repair --data ${pki}/.. --user ada:password`, 8, "root");
+    await c.ok(`proa node status --data ${pki}/..`);
+
+    await a.ok("proa space create solo --voters 3 && proa space create trio --voters 1,2,3");
+    await c.wipe();
+    await c.start(`${joinAs} ${c.at}`, "no quorum in the space solo");
+    expect(await a.ok("proa space show trio")).toContain("1,2,3");
+    await a.ok("proa space rm solo --yes");
+    await c.logs("is a voter");
+    expect(await a.ok("proa space show trio")).toContain("1,2,4");
+  }),
+  120_000,
+);
+
+test(
+  "a distant host joins within --timeout, and is told how to correct a wrong --advertise",
+  withHosts(async (a, b, unused) => {
+    await a.start(`proa node start --init --advertise ${a.at}`);
+    const portOf = ({ service }: LocalHost): number => Number(service.split(":")[1]);
+    const slowLink = createServer((socket) => {
+      const forward = (): void => {
+        socket.pipe(connect(portOf(a), "127.0.0.1").on("error", () => socket.destroy())).pipe(socket);
+      };
+      const timer = setTimeout(forward, 5200); // longer than the default timeout
+      socket.on("error", () => clearTimeout(timer));
+    }).listen(portOf(unused), "127.0.0.1");
+    const start = `proa node start --join ${unused.service} --token ${await a.token()} --listen ${b.peer} --timeout 1m`;
+    await b.start(`${start} --advertise ${unused.peer},${b.service}`).finally(() => slowLink.close());
+    await b.kill();
+    await b.start(`${start} --advertise ${b.at}`, "proa cluster remove 2");
+  }),
+  120_000,
+);
+
+const noMount = missing(["mount"], { root: true });
+
+test.skipIf(noMount !== null)(
+  `a node starts after another program has also taken the released reserve${leftOut(noMount)}`,
+  withHosts(async (a) => {
+    await a.ok("mkdir n && mount -t tmpfs -o size=60m tmpfs n");
+    try {
+      const start = `proa node start --init --advertise ${a.at} --data n`;
+      await a.start(start);
+      await until("the reserve exists", () => Promise.resolve(existsSync(join(a.home, "n/raft.db-reserve"))));
+      await a.ok("proa put greeting hello");
+      await a.run("cat /dev/zero >> n/other");
+      await a.logs("NOSPACE");
+      await until("the reserve is released", async () => (await a.run("find n/*-reserve -size +4M")).stdout === "");
+      await a.kill();
+      await a.run("cat /dev/zero >> n/other");
+      await a.start(start);
+      expect(await a.ok("proa get greeting && proa del -q greeting")).toBe("hello");
+    } finally {
+      await a.ok("umount -l n");
+    }
   }),
   120_000,
 );

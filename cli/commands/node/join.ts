@@ -31,12 +31,13 @@ export async function runningCluster(
     id,
     data,
     clusterKeyFile,
-  }: { readonly id: number; readonly data: string; readonly clusterKeyFile?: string | undefined },
+    timeoutMs,
+  }: { readonly id: number; readonly data: string; readonly clusterKeyFile?: string | undefined; readonly timeoutMs?: number },
 ): Promise<RunningCluster> {
   const known = readIdentity(data);
   let status: Status;
   try {
-    status = await statusOf(endpoints, clusterKeyFile);
+    status = await statusOf(endpoints, clusterKeyFile, timeoutMs);
   } catch (error) {
     if (known === null || !(error instanceof ProaError)) throw error;
     return rememberedJoin(data) ?? { cluster: known.cluster, clusterId: known.clusterId, servers: [] };
@@ -74,8 +75,8 @@ export function keepJoinedServers(
 }
 
 /** What the first node says that answers. */
-export async function statusOf(endpoints: readonly string[], clusterKeyFile: string | undefined): Promise<Status> {
-  const client = new HttpClient({ endpoints, deadline: performance.now() + patienceMs, trace: () => undefined });
+export async function statusOf(endpoints: readonly string[], clusterKeyFile: string | undefined, timeoutMs = patienceMs): Promise<Status> {
+  const client = new HttpClient({ endpoints, deadline: performance.now() + timeoutMs, trace: () => undefined });
   const request = { method: "GET", doing: "join the cluster" } as const;
   // Older builds have only the status route, which requires a user once users are enabled.
   const { body, endpoint } = await client.read({ ...request, path: "/api/status" }).catch((error: unknown) => {

@@ -8,7 +8,7 @@ import { certificateLifetimeMsDefault } from "../../../src/net/tls/member_certif
 import type { AdministratorAccess, ManagedOptions } from "../../../src/server/managed/options.ts";
 import { saveContext } from "../../client/contexts.ts";
 import type { NodeValues } from "../../config/node_settings.ts";
-import type { Context, Environment } from "../../context.ts";
+import { type Context, type Environment, timeoutMsDefault } from "../../context.ts";
 import { readTokenFile } from "../token/verbs.ts";
 
 export interface ManagedFlags {
@@ -20,7 +20,7 @@ export interface ManagedFlags {
 export function managedOptions(
   values: NodeValues,
   flags: ManagedFlags,
-  { env, output }: Context,
+  { env, output, globals }: Context,
   logger: Logger,
 ): ManagedOptions {
   if (flags.newCa && values.init !== true) throw new ProaError("USAGE", "--new-ca requires --init");
@@ -30,6 +30,7 @@ export function managedOptions(
     join: values.join ?? [],
     token: tokenSource(values, flags, env),
     advertise: values.advertise ?? null,
+    timeoutMs: Math.max(timeoutMsDefault, globals.timeoutMs ?? 0),
     learner: values.learner === true,
     hosts: values.tlsSan ?? [],
     certificateLifetimeMs: values.certLifetime ?? certificateLifetimeMsDefault,

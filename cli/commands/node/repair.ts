@@ -73,6 +73,8 @@ async function checkCluster(job: Job): Promise<void> {
   if (!canDoWithout(job, authority)) throw noMajority(defaultSpace);
   const silent = silentVoters(job, authority, others);
   if (silent.length > 0) throw cannotRepair(`node ${silent.join(" and node ")} must respond`, "start or remove it");
+  // Like the downloads, this request needs the role root. A caller without the role must not leave the node stopped.
+  await clientFor(job, defaultSpace).read({ method: "GET", path: "/v1/users", doing: "repair the node" });
 }
 
 async function replaceData(job: Job) {

@@ -73,7 +73,7 @@ export async function runNode(
   if (isNew) checkFirstStart(options.configuration.atStart, managed, isManaged);
   if (id === null && !isManaged) logger.log("info", "creating a cluster of one node", { data: resolve(data) });
 
-  const join = isManaged ? null : await joinById(values, logger);
+  const join = isManaged ? null : await joinById(values, managed.timeoutMs, logger);
   setProcessAuthorization(null); // it was for the cluster that the node joins: from here on it answers for others
   const settings = settingsOf(values, options, join);
   const starting = provisionAndStart(variant?.adapt(settings, logger) ?? settings, managed, {
@@ -126,7 +126,7 @@ function checkFirstStart(given: Configuration["atStart"], { init, join }: Manage
 type Joined = ReturnType<typeof rememberedJoin>;
 
 /** The cluster that a node joins under an id from `proa cluster add`. */
-async function joinById(values: NodeValues, logger: Logger): Promise<Joined> {
+async function joinById(values: NodeValues, timeoutMs: number, logger: Logger): Promise<Joined> {
   const { id, join, clusterKeyFile } = values;
   const data = resolve(values.data);
   if (join === undefined) return rememberedJoin(data);
@@ -138,7 +138,7 @@ async function joinById(values: NodeValues, logger: Logger): Promise<Joined> {
     ]);
     setProcessSecurity(secureNode(tls, logger).service.security); // the cluster is asked as nodes ask each other
   }
-  return runningCluster(join, { id, data, clusterKeyFile });
+  return runningCluster(join, { id, data, clusterKeyFile, timeoutMs });
 }
 
 function settingsOf(values: NodeValues, options: TypedAlone, join: Joined): NodeSettings {

@@ -26,15 +26,16 @@ export type Discovery =
   | { readonly kind: "unavailable"; readonly reason: string }
   | { readonly kind: "rejected"; readonly error: ProaError };
 
-const timeoutMs = 5000;
+/** How long the other host may look for a leader. */
+const leaderWaitMs = 2500;
 const responseBytesMax = 64 * 1024;
 /** Nodes reject each other's forwarded requests beyond this difference. */
 const clockSkewMsMax = 5 * 60_000;
 
 /** Asks one host. Sends only the id of the token. */
-export async function discover(endpoint: string, token: JoinToken): Promise<Discovery> {
+export async function discover(endpoint: string, token: JoinToken, timeoutMs: number): Promise<Discovery> {
   const nonce = randomBytes(16).toString("hex");
-  const headers = { "x-proa-token-id": token.id, "x-proa-nonce": nonce, "x-proa-timeout-ms": String(timeoutMs / 2) };
+  const headers = { "x-proa-token-id": token.id, "x-proa-nonce": nonce, "x-proa-timeout-ms": String(leaderWaitMs) };
   const tls: ClientMaterial & { rejectUnauthorized: false } = { rejectUnauthorized: false };
   const get = (material: ClientMaterial | null): Promise<Response> =>
     fetchOnce(`http://${endpoint}/v1/join`, {

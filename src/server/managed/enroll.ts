@@ -31,7 +31,7 @@ const joinTimeoutMs = 30_000;
 
 /** Writes nothing. Waits for as long as the cluster is unavailable, and throws if the cluster rejects the host. */
 export async function enroll(settings: NodeSettings, options: ManagedOptions, logger: Logger): Promise<Enrollment> {
-  const { init, join, advertise } = options;
+  const { init, join, advertise, timeoutMs } = options;
   const token = options.token?.() ?? null;
   if (init && advertise === null)
     throw usage("--init requires --advertise", "add the name or address by which other hosts reach this host");
@@ -65,7 +65,7 @@ export async function enroll(settings: NodeSettings, options: ManagedOptions, lo
   const others = join.filter((endpoint) => endpoint !== self);
   const mayCreate = init && join[0] === self;
   if (others.length === 0 && !mayCreate) throw usage("--join lists only this host", "list another member");
-  const joined = await joinCluster({ others, mayCreate, token, request }, logger);
+  const joined = await joinCluster({ others, mayCreate, token, request, timeoutMs }, logger);
   if (joined === null) return await newCluster(settings, options);
 
   const { id, cluster, cluster_id: clusterId, servers, certificate, replaces, ca } = joined;
@@ -84,6 +84,7 @@ interface JoinPlan {
   readonly mayCreate: boolean;
   readonly token: JoinToken;
   readonly request: JoinRequest;
+  readonly timeoutMs: number;
 }
 
 /**
@@ -91,17 +92,17 @@ interface JoinPlan {
  * a host that does not answer may be a member of an existing cluster.
  */
 async function joinCluster(
-  { others, mayCreate, token, request }: JoinPlan,
+  { others, mayCreate, token, request, timeoutMs }: JoinPlan,
   logger: Logger,
 ): Promise<(JoinGrant & { readonly ca: string }) | null> {
   for (let reported = ""; ; await sleep(retryMs)) {
-    const found = await Promise.all(others.map((endpoint) => discover(endpoint, token)));
+    const found = await Promise.all(others.map((endpoint) => discover(endpoint, token, timeoutMs)));
     if (mayCreate && found.every(({ kind }) => kind === "empty")) return null;
     const offer = found.find((host) => host.kind === "cluster")?.offer;
     const rejection = found.find((host) => host.kind === "rejected");
     let reason = found.map((host, at) => `${others[at]}: ${"reason" in host ? host.reason : "no data yet"}`).join("; ");
     if (offer !== undefined) {
-      const result = await requestAdmission(offer, request);
+      const result = await requestAdmission(offer, request, timeoutMs);
       if (typeof result !== "string") return { ...result, ca: offer.ca };
       reason = result;
     } else if (rejection !== undefined) throw rejection.error;
@@ -112,12 +113,13 @@ async function joinCluster(
 }
 
 /** Sends the token over TLS that is verified against the confirmed CA. Returns the reason for a temporary failure. */
-async function requestAdmission({ ca, leader }: JoinOffer, request: JoinRequest): Promise<JoinGrant | string> {
+async function requestAdmission({ ca, leader }: JoinOffer, request: JoinRequest, timeoutMs: number): Promise<JoinGrant | string> {
   const headers = { "content-type": "application/json", "x-proa-timeout-ms": String(joinTimeoutMs) };
+  const withinMs = joinTimeoutMs + Math.max(joinTimeoutMs, timeoutMs);
   const result = await exchange(
     leader,
     { method: "POST", path: "/v1/join", headers, body: JSON.stringify(request) },
-    { beginWithinMs: 2 * joinTimeoutMs, endWithinMs: 2 * joinTimeoutMs },
+    { beginWithinMs: withinMs, endWithinMs: withinMs },
     { materialFor: () => ({ ca }), explain: () => Promise.resolve(null) },
   );
   if (result.kind === "failed") return `${leader}: ${result.reason}`;

@@ -17,6 +17,8 @@ export interface ManagedOptions {
   /** Called only when the token is needed, so that a token file may be deleted after the first start. */
   readonly token: (() => JoinToken) | null;
   readonly advertise: Addresses | null;
+  /** How long another host may take to respond to the first request. */
+  readonly timeoutMs: number;
   readonly learner: boolean;
   /** Additional names for the node's certificate. */
   readonly hosts: readonly string[];

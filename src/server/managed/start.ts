@@ -123,7 +123,7 @@ async function startMember(
     certificatePolicy: (node) => new CertificatePolicy(member.clusterId, node),
     async beforeListening(node) {
       if (member.self.replicate !== stored.self.replicate || member.self.service !== stored.self.service)
-        refuseMove(node, settings);
+        refuseMove(node, settings, stored.self);
       if (options.newCa) await createPki(node, settings, options);
       pki.writeMember(member);
       if (isAlone(node)) token = await initializeIfNeeded(node, pki, options);
@@ -211,9 +211,9 @@ function refuseForeignToken(pki: PkiDirectory, options: ManagedOptions): void {
   });
 }
 
-/** The other members would not learn a new address from `--advertise`. */
-function refuseMove(node: Node, { advertised, servers }: NodeSettings): void {
-  const known = node.inspect(0).log.memberships.current.servers.find(({ id }) => id === node.id);
+/** The other members would not learn a new address from `--advertise`. `joinedAs` applies until the log arrives. */
+function refuseMove(node: Node, { advertised, servers }: NodeSettings, joinedAs?: Member["self"]): void {
+  const known = node.inspect(0).log.memberships.current.servers.find(({ id }) => id === node.id) ?? joinedAs;
   if (advertised === undefined || known === undefined || isAlone(node) || servers.length > 1) return;
   const { replicate, service } = addressesOf(advertised);
   if (replicate === known.replicate && service === known.service) return;

@@ -4,9 +4,11 @@ import type { Server } from "../../raft/mod.ts";
 import type { Call } from "../call.ts";
 import { statusOfMembers } from "../cluster/member_statuses.ts";
 import { changeMembers } from "../cluster/members.ts";
+import { spacesNamed } from "../cluster/membership_errors.ts";
 import { changeRecords, newestRecords } from "../cluster/records.ts";
 import { groupZero } from "../group.ts";
 import { changeSpace } from "../spaces/space_changes.ts";
+import { surveySpaceVoters } from "../spaces/space_voters.ts";
 import { inheritedSpaces, replacementRecordPrefix } from "./join_records.ts";
 
 /** Removes the member at these addresses and returns its id; null if there is none. Refuses if it is running. */
@@ -26,9 +28,9 @@ export async function removeFormerMember(
       },
     );
   }
-  // A space with fewer than three voters has lost its quorum. The removal below reports that.
+  await requireSpaceQuorums(call, former);
   const pinned = node.spaces.list.filter(
-    ({ voters }) => voters !== null && voters.length >= 3 && voters.includes(former),
+    ({ voters }) => voters?.includes(former) === true,
   );
   const spaces = new Set([...(inheritedSpaces(node.records, service) ?? []), ...pinned.map(({ id }) => id)]);
   await changeRecords(call, [{ name: replacementRecordPrefix + service, value: JSON.stringify([...spaces]) }]);
@@ -36,6 +38,23 @@ export async function removeFormerMember(
     await changeSpace(call, name, { voters: voters?.filter((id) => id !== former) });
   await changeMembers(call, { request: { kind: "remove", id: former }, plan: false });
   return former;
+}
+
+/** Runs before any change, because the old disk may be the only way to bring back a space that has no quorum. */
+async function requireSpaceQuorums(call: Call, former: number): Promise<void> {
+  const spaces = call.context.node.spaces.list;
+  let lost = spaces.filter(({ voters }) => voters !== null && voters.length < 3 && voters.includes(former));
+  if (lost.length === 0) {
+    const confirmed = await surveySpaceVoters(call);
+    lost = spaces.filter(({ id }) => !confirmed.has(id));
+  }
+  if (lost.length === 0) return;
+  // The joining host logs only the message while it waits, so the remedy is part of it.
+  throw new ProaError(
+    "MEMBERSHIP_REFUSED",
+    `Cannot replace node ${former} yet: no quorum in ${spacesNamed(lost.map(({ name }) => name))}. ` +
+      "Start the missing voters on their data, or give the space up: see docs/operating/spaces.md",
+  );
 }
 
 /** Adds this node to the spaces that listed its predecessor at `service` as a voter. Safe to repeat. */
