@@ -4,7 +4,10 @@ import { agreementFindings } from "../../cli/commands/doctor/checks/agreement.ts
 import type { Examination } from "../../cli/commands/doctor/examination.ts";
 
 test.each([
-  [["0.10.0+a", "0.2.0+b", "0.2.0+b"], [2, 3]],
+  [
+    ["0.10.0+a", "0.2.0+b", "0.2.0+b"],
+    [2, 3],
+  ],
   [["0.2.0+a", "0.2.0+a", "0.2.0+b"], [3]],
 ])("with versions %j, the doctor names nodes %j", (versions, outdated) => {
   const reports = versions.map((version, at) => ({ node_id: at + 1, version, transport: { kind: "tcp" } }));

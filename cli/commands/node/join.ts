@@ -32,7 +32,12 @@ export async function runningCluster(
     data,
     clusterKeyFile,
     timeoutMs,
-  }: { readonly id: number; readonly data: string; readonly clusterKeyFile?: string | undefined; readonly timeoutMs?: number },
+  }: {
+    readonly id: number;
+    readonly data: string;
+    readonly clusterKeyFile?: string | undefined;
+    readonly timeoutMs?: number;
+  },
 ): Promise<RunningCluster> {
   const known = readIdentity(data);
   let status: Status;
@@ -75,7 +80,11 @@ export function keepJoinedServers(
 }
 
 /** What the first node says that answers. */
-export async function statusOf(endpoints: readonly string[], clusterKeyFile: string | undefined, timeoutMs = patienceMs): Promise<Status> {
+export async function statusOf(
+  endpoints: readonly string[],
+  clusterKeyFile: string | undefined,
+  timeoutMs = patienceMs,
+): Promise<Status> {
   const client = new HttpClient({ endpoints, deadline: performance.now() + timeoutMs, trace: () => undefined });
   const request = { method: "GET", doing: "join the cluster" } as const;
   // Older builds have only the status route, which requires a user once users are enabled.

@@ -113,7 +113,11 @@ async function joinCluster(
 }
 
 /** Sends the token over TLS that is verified against the confirmed CA. Returns the reason for a temporary failure. */
-async function requestAdmission({ ca, leader }: JoinOffer, request: JoinRequest, timeoutMs: number): Promise<JoinGrant | string> {
+async function requestAdmission(
+  { ca, leader }: JoinOffer,
+  request: JoinRequest,
+  timeoutMs: number,
+): Promise<JoinGrant | string> {
   const headers = { "content-type": "application/json", "x-proa-timeout-ms": String(joinTimeoutMs) };
   const withinMs = joinTimeoutMs + Math.max(joinTimeoutMs, timeoutMs);
   const result = await exchange(

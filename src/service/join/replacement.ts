@@ -29,9 +29,7 @@ export async function removeFormerMember(
     );
   }
   await requireSpaceQuorums(call, former);
-  const pinned = node.spaces.list.filter(
-    ({ voters }) => voters?.includes(former) === true,
-  );
+  const pinned = node.spaces.list.filter(({ voters }) => voters?.includes(former) === true);
   const spaces = new Set([...(inheritedSpaces(node.records, service) ?? []), ...pinned.map(({ id }) => id)]);
   await changeRecords(call, [{ name: replacementRecordPrefix + service, value: JSON.stringify([...spaces]) }]);
   for (const { name, voters } of pinned)

@@ -51,7 +51,9 @@ function tooFew({ view, reports, isManaged }: Examination): Finding {
     voters === 1
       ? "the cluster has one voter: it tolerates no failure; three voters tolerate one"
       : "the cluster has two voters: it stops when either fails; three voters tolerate one failure";
-  const command = isManaged ? "proa token create; on a new host: proa node start --join HOST --token TOKEN" : `proa cluster add ${id} HOST:PORT`;
+  const command = isManaged
+    ? "proa token create; on a new host: proa node start --join HOST --token TOKEN"
+    : `proa cluster add ${id} HOST:PORT`;
   return { ...common, severity: voters === 1 ? "advice" : "warning", nodes: [], message, command };
 }
 
