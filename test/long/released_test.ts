@@ -133,6 +133,28 @@ describe.each(releasedCommits)("of %s", (commit) => {
   );
 });
 
+// The samples hold a 64-bit lease ID, a compacted delete, a cluster record, a request origin and a second space.
+test(
+  "a log and a backup of feature level 4 produce the state that wrote them",
+  onLoneNode(async (lone) => {
+    const folder = join(import.meta.dirname, "..", "released", "level_4");
+    const directory = join(lone.directory, "level_4");
+    mkdirSync(directory);
+    expect(spawnSync("tar", ["-xzf", join(folder, "nodes.tar.gz"), "-C", directory]).status).toBe(0);
+    const where = ["--id", "1", "--servers", lone.servers, "--data", join(directory, "restored")];
+    expect((await lone.proa(["snapshot", "restore", join(folder, "store.snapshot"), ...where])).status).toBe(0);
+    for (const name of ["n1", "restored"]) {
+      await lone.kill(1);
+      lone.start(1, join(directory, name));
+      await lone.leader();
+      expect((await lone.proa(["kv", "ls"])).stdout).toBe("leased\nonce\n");
+      expect((await lone.proa(["kv", "ls", "--space", "team"])).stdout).toBe("a\n");
+      if (name === "n1") expect(await lone.status(1)).toMatchObject({ state_hash: "0940643fc8ecc777" });
+    }
+  }),
+  60_000,
+);
+
 /** The keys of an export, without its first line, which says when and of what it was made. */
 function keysOf(text: string): readonly unknown[] {
   const lines = text.trimEnd().split("\n").slice(1);
