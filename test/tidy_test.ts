@@ -207,6 +207,12 @@ describe("a rule is broken when", () => {
     ]);
   });
 
+  test("a page links to a heading that does not exist", () => {
+    expect(violations({ "docs/map.md": "# The `log`\n[a](#the-log) [b](map.md#log)\n" })).toEqual([
+      "docs/map.md:2: links to a heading that does not exist: docs/map.md#log",
+    ]);
+  });
+
   test("a tour names a file that does not exist", () => {
     const tour = (name: string) => `/** The core is in \`${name}\`. */\nexport * from "./raft.ts";\n`;
     expect(violations({ "src/raft/mod.ts": tour("raft.ts") })).toEqual([]);

@@ -2,7 +2,7 @@
 import { posix } from "node:path";
 import type { Project, Violation } from "./project.ts";
 
-const pages = /^(README\.md|docs\/.+\.md)$/;
+const pages = /^([A-Z]+\.md|docs\/.+\.md)$/;
 /** Paths from the root; what stands before them shows that they are no part of an address or of another path. */
 const fromRoot = /(?<![\w./-])(?:src|cli|test|scripts|bench|docs)\/[\w./-]*\w/g;
 /** Links of Markdown, without their anchors; relative to the page. */
@@ -22,8 +22,25 @@ export function checkPages(project: Project): readonly Violation[] {
       const linked = [...line.matchAll(links)].map(([, target = ""]) => posix.join(posix.dirname(page), target));
       const named = [...line.replaceAll(links, "]").matchAll(fromRoot)].map(([path]) => path);
       const missing = (isTour ? [...neighbours, ...named] : [...linked, ...named]).filter((path) => !there.has(path));
-      return missing.map((path) => `${page}:${index + 1}: names a file that does not exist: ${path}`);
+      return [
+        ...missing.map((path) => `names a file that does not exist: ${path}`),
+        ...brokenAnchors(project, page, line).map((link) => `links to a heading that does not exist: ${link}`),
+      ].map((problem) => `${page}:${index + 1}: ${problem}`);
     });
+  });
+}
+
+function brokenAnchors(project: Project, page: string, line: string): readonly string[] {
+  return [...line.matchAll(/\]\((?!https?:)([^)#]+\.md)?#([^)]+)\)/g)].flatMap(([, target, anchor]) => {
+    const path = target === undefined ? page : posix.join(posix.dirname(page), target);
+    const headings = project.get(path)?.match(/(?<=^#+ ).*/gm) ?? [];
+    const anchors = headings.map((text) =>
+      text
+        .toLowerCase()
+        .replaceAll(/[^\w -]/g, "")
+        .replaceAll(" ", "-"),
+    );
+    return anchors.includes(anchor) ? [] : [`${path}#${anchor}`];
   });
 }
 

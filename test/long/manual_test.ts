@@ -1,0 +1,64 @@
+/** The console examples of the manual print what they show. Each page runs at a terminal against a new demo. */
+import { expect, test } from "bun:test";
+import { readFileSync, writeFileSync } from "node:fs";
+import { dirname, join } from "node:path";
+import { quoteWord } from "../../src/lib/shell_quote.ts";
+import { withDemo } from "../e2e/local_demo.ts";
+import { deviations, stepsOf } from "../e2e/transcript.ts";
+import { proaBinary } from "../helpers/binary.ts";
+import { freePort } from "../helpers/free_port.ts";
+import { leftOut, missing } from "../helpers/tools.ts";
+
+/** `setup` creates the state that a page assumes. hosts_test.ts and raft_examples_test.ts run the two tutorials. */
+const pages = [
+  { page: "etcd.md" },
+  { page: "reference/http.md" },
+  { page: "reference/limits.md" },
+  { page: "guides/keys.md", setup: "export PROA_EDITOR='sed -i s/80/8080/'" },
+  { page: "guides/scripts.md" },
+  { page: "guides/contexts.md", setup: "proa cert ca && proa cert client ada" },
+  {
+    page: "guides/importing.md",
+    setup: String.raw`printf 'db:\n  host: db2\n  port: 5432\n' >app.yaml &&
+      for n in 1 2 3 4; do proa put app/port 8080; done && proa put app/db/host db1`,
+  },
+  { page: "operating/monitoring.md" },
+  { page: "operating/members.md", nodes: 3 },
+  { page: "operating/spaces.md", nodes: 3 },
+  {
+    page: "operating/backups.md",
+    setup: "proa space create team-a && proa put greeting hello && proa put greeting hello --space team-a",
+  },
+];
+
+const reason = missing(["script", "curl", "etcdctl"]);
+
+for (const { page, setup = "true", nodes = 1 } of pages) {
+  test.skipIf(reason !== null)(`the examples of docs/${page}${leftOut(reason)}`, () =>
+    withDemo(async (demo) => {
+      const etcdPort = await freePort();
+      const started = await demo.proa(`demo up --nodes ${nodes}${nodes === 1 ? ` --etcd-port ${etcdPort}` : ""}`);
+      expect(started.status).toBe(0);
+      const text = readFileSync(join(import.meta.dirname, "../../docs", page), "utf8")
+        .replaceAll("127.0.0.1:5001", (await demo.status()).nodes[0].service)
+        .replaceAll("127.0.0.1:2379", `127.0.0.1:${etcdPort}`)
+        .replaceAll(/\d+ bytes/g, "… bytes")
+        .replaceAll("curl -N", "curl -sN --max-time 3");
+      const steps = [...text.matchAll(/^```console\n([^]*?)^```/gm)].flatMap(([, block]) => stepsOf(block));
+      expect(steps.length).toBeGreaterThan(0);
+      const lines = steps.flatMap(({ command, expected }) => [
+        `$ script -qc ${quoteWord(command)} /dev/null | tr -d '\\r'`,
+        ...expected,
+      ]);
+      const transcript = join(demo.home, "transcript");
+      writeFileSync(transcript, [`$ { ${setup.replaceAll("\n", " ")}; } >/dev/null 2>&1`, ...lines].join("\n"));
+      const env = {
+        ...demo.environment,
+        PATH: `${dirname(proaBinary())}:${process.env.PATH}`,
+        XDG_CONFIG_HOME: demo.home,
+        NO_COLOR: "1",
+      };
+      expect(await deviations(transcript, { directory: demo.home, env })).toEqual([]);
+    }),
+  );
+}
