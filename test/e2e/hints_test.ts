@@ -36,7 +36,7 @@ test(
       await follow("proa demo status");
       await ok("proa demo kill 2");
       await follow("proa demo kill 2");
-      await follow("proa doctor");
+      await follow('eval "$(proa demo env)"; proa doctor');
       await follow("proa put a 1 --space app");
       await ok("proa space set app --quota 1KiB");
       await follow(`proa put big ${"x".repeat(2000)} --space app`);

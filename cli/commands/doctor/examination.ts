@@ -72,6 +72,7 @@ const machineMs = 1800;
 /** Throws where no node answers because the endpoints are not those for clients. */
 export async function examine(context: Context): Promise<Examination> {
   const endpoints = endpointsOf(context);
+  const demo = demoServices(context.env);
   const client = clientOf(context);
   const look = async (afterMs: number): Promise<LocatedSurvey> => {
     await sleep(Math.min(afterMs, Math.max(0, (context.deadline - performance.now()) / 2)));
@@ -106,7 +107,10 @@ export async function examine(context: Context): Promise<Examination> {
     ownCertificate: await ownCertificateOf(context),
     version: productVersion,
     isManaged: [...machines.values()].some(({ certificates }) => certificates.some(({ name }) => isMemberName(name))),
-    isDemo: context.globals.endpoints === null && (demoServices(context.env) !== null || seen.reports.length === 0),
+    isDemo:
+      demo === null
+        ? context.globals.endpoints === null && seen.reports.length === 0
+        : endpoints.every((endpoint) => demo.endpoints.includes(endpoint)),
   };
 }
 
