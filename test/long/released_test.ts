@@ -155,6 +155,39 @@ test(
   60_000,
 );
 
+// The sample is a single node of 33df7d8 after one put and an etcd UserDelete with a name of 70,000 bytes.
+test(
+  "a directory with an unreadable log entry is recovered as documented",
+  onLoneNode(async (lone) => {
+    const sample = join(import.meta.dirname, "..", "released", "33df7d8", "long_user_name.tar.gz");
+    const directory = join(lone.directory, "unreadable");
+    mkdirSync(directory);
+    expect(spawnSync("tar", ["-xzf", sample, "-C", directory]).status).toBe(0);
+    const [file, data] = [join(directory, "rescue.snapshot"), join(directory, "new")];
+    const saved = await lone.proa(["snapshot", "save", file, "--data", join(directory, "n1")]);
+    expect(saved.stderr).toContain("5: truncated");
+    expect(saved.status).toBe(9);
+    await lone.kill(1);
+    const restored = await lone.proa([
+      "snapshot",
+      "restore",
+      file,
+      "--id",
+      "1",
+      "--servers",
+      lone.servers,
+      "--data",
+      data,
+    ]);
+    expect(restored.status).toBe(0);
+    lone.start(1, data);
+    await lone.leader();
+    expect((await lone.proa(["kv", "get", "kept"])).stdout.trim()).toBe("value");
+    expect((await lone.proa(["kv", "put", "new", "1"])).stdout).toBe("ok rev=3\n");
+  }),
+  60_000,
+);
+
 /** The keys of an export, without its first line, which says when and of what it was made. */
 function keysOf(text: string): readonly unknown[] {
   const lines = text.trimEnd().split("\n").slice(1);
