@@ -47,8 +47,7 @@ export class JsonReader {
     const { latest } = this;
     const value = objectOf(piece);
     const read = this.read(value, piece);
-    const isBare = Object.keys(value).every((name) => name === "key" || name === "value");
-    const isAmbiguous = this.from === null && this.form === "proa" && (piece.place === "element" || isBare);
+    const isAmbiguous = this.from === null && this.form === "proa" && piece.place === "element";
     const pairs = isAmbiguous ? read.flatMap((pair) => this.guard.push(pair)) : [...this.guard.finish(), ...read];
     if (this.latest !== latest || latest === nothing || pairs.length === 0) return pairs;
     this.latest = nothing;

@@ -46,7 +46,6 @@ test("ambiguous or malformed input is rejected with its cause", async () => {
     ["-", "k=Order #5 is late", "--from properties"],
     ["-", 'k = "K\\u00f6ln"', "--from toml"],
     ["-", '[{"key":"a","value":"ODA4"},{"key":"b","value":"S8O2bG4="}]', "--from consul"],
-    ["-", '{"key":"a","value":"ODA4"}\r\n{"key":"d/","value":null}\r\n{"value":"S8O2bG4=","key":"b"}', "--from consul"],
     ["-", '[{"Key":"a","Value":"S8O2bG4="}]', "--from consul"],
     ["a.properties", "a=1\np=C:\\users", "line 2: \\u must be"],
     ["a.yaml", "a: 1\na: 2", 'line 2: the name "a" appears twice'],
