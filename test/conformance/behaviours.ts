@@ -58,7 +58,7 @@ export const behaviours: readonly Behaviour[] = [
   },
   {
     title: "exactly one of two competing transactions succeeds",
-    audit: times(2, "ada write ok"),
+    audit: ["ada write ok", "ada write preconditionFailed"],
     requests: { total: 2, failed: 0 },
     async run({ ada, key }) {
       expect((await Promise.all([ada.putUnless(key, key), ada.putUnless(key, key)])).filter(Boolean).length).toBe(1);

@@ -4,7 +4,7 @@ import { jsonBytes } from "../../client/keys/key_text.ts";
 import { ByteReader } from "../../lib/byte_reader.ts";
 import type { ProaError } from "../../lib/errors.ts";
 import type { NodeService } from "../../node/mod.ts";
-import { CommandCursor, type CommandResult, decodeLease, decodeOnce, decodeTxn, readResult } from "../../wire/mod.ts";
+import { CommandCursor, type CommandResult, decodeLease, decodeOnce, decodeTxn, readResult, readTxnResult } from "../../wire/mod.ts";
 import { groupZero, spaceOf } from "../group.ts";
 import type { ServiceOutcome, ServiceRequest } from "../request.ts";
 import { eventOfCommand } from "./audit_events.ts";
@@ -53,13 +53,19 @@ export function auditRequest(
   visitCommands(body, outcome.kind === "done" ? outcome.body : null, (command, result) => {
     const change = isRaw ? eventOfCommand(command, node) : null;
     if (change === null && !audit.writes) return;
-    const next = result === null ? outcomeOf(error) : { outcome: result.status, revision: result.revision };
+    const next = result === null ? outcomeOf(error) : { outcome: statusOf(command, result), revision: result.revision };
     if (change !== null) return audit.record(change.event, { ...common, ...change, ...next });
     if (next["outcome"] !== ending["outcome"] || operations.length >= operationsMax) flush();
     operations.push(...operationsAt(command));
     ending = next;
   });
   flush();
+}
+
+/** A transaction that wrote nothing because a comparison failed is recorded like a failed conditional put. */
+function statusOf(command: CommandCursor, { status, body }: CommandResult): CommandResult["status"] {
+  if (command.kind !== "txn" || status !== "ok" || body === undefined || readTxnResult(body).succeeded) return status;
+  return operationsOf(decodeTxn(command.body()).else).length === 0 ? "preconditionFailed" : status;
 }
 
 /** Visits each command with its result, and descends into requests with an id that were applied. */
