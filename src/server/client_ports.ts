@@ -57,6 +57,7 @@ export async function openClientPorts(
     port,
     allowedHosts: settings.allowedHosts ?? [],
     spareDescriptors: spareDescriptors(),
+    memoryLimitBytes: settings.limits.memoryLimitBytes ?? memoryLimit(),
     breakable,
     audit,
     demo: breakable?.demo ?? null,

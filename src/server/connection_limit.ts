@@ -1,4 +1,5 @@
 /** Bounds the clients of a node by its file descriptors: closes idle connections, refuses new ones, and logs both. */
+import { outputLimitsFor } from "../net/http/limits.ts";
 import { OutputBudget } from "../net/http/output_budget.ts";
 import type { ConnectionLimit, ServerRequest } from "../net/http/types.ts";
 import { ProaError } from "../lib/errors.ts";
@@ -34,6 +35,7 @@ export interface ConnectionLimitOptions {
   readonly logger: Logger;
   /** How many more files and connections the process could open when the service port began to listen. */
   readonly spareDescriptors: number;
+  readonly memoryLimitBytes: number;
   readonly access: Access;
 }
 
@@ -60,7 +62,7 @@ export function newConnectionLimit(options: ConnectionLimitOptions): ConnectionL
     if (clock.now() < slow.loggedAt + quietMs) return;
     slow.loggedAt = clock.now();
     logger.log("warn", "closing slow clients", { closed: slow.closed, reason: "too much output is unread" });
-  });
+  }, outputLimitsFor(options.memoryLimitBytes));
   return {
     output,
     connectionsMax,

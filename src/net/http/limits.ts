@@ -35,6 +35,13 @@ export const defaultOutputLimits: OutputLimits = {
   stalledMs: 2000,
 };
 
+/** The default limits, lowered to fit a node's memory limit. */
+export function outputLimitsFor(memoryLimitBytes: number): OutputLimits {
+  const totalBytesMax = Math.min(defaultOutputLimits.totalBytesMax, memoryLimitBytes / 8);
+  const stalledBytesMax = Math.min(defaultOutputLimits.stalledBytesMax, totalBytesMax / 2);
+  return { ...defaultOutputLimits, totalBytesMax, stalledBytesMax };
+}
+
 /** The largest request head or trailer section. A key of 8 KiB takes three times as much in a path. */
 export const headBytesMax = 64 * 1024;
 
