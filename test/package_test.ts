@@ -22,7 +22,7 @@ test("what it depends on supports every Node.js that it does", () => {
   const { dependencies, engines } = manifestOf(".");
   const ranges = Object.keys(dependencies).map((name) => [name, manifestOf(join("node_modules", name)).engines?.node]);
   const newer = ranges.filter(
-    ([, range = "*"]) => range !== engines?.node && !/^(\*|>= ?(1?\d|20)(\.0)*)$/.test(range),
+    ([, range = "*"]) => range !== engines?.node && !/^(\*|>= ?(1?\d(\.\d+)*|20(\.0)*))$/.test(range),
   );
   expect(newer).toEqual([]);
 });

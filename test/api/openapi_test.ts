@@ -9,6 +9,7 @@ import { samples } from "../events/samples.ts";
 import { isObject, type Schema } from "../helpers/json_schema.ts";
 import { DescribedApi } from "./described_api.ts";
 import { askJoin, askJoinWithoutLeader, joinBody } from "./join_requests.ts";
+import { askDuringAlarm, askMaintenance } from "./maintenance_requests.ts";
 import { errorOf, until, withCluster } from "./service_cluster.ts";
 import type { ClusterNode, ServiceCluster } from "./service_cluster.ts";
 
@@ -39,6 +40,8 @@ test("real answers of every route are as described, and all that is described is
   const [api] = served;
   if (api === undefined) throw new Error("there is no document");
   await withCluster(1, (cluster) => askJoin(api, cluster));
+  await withCluster(3, (cluster) => askMaintenance(api, cluster));
+  await askDuringAlarm(api);
   await withCluster(3, (cluster) => askThree(api, cluster));
   await withCluster(3, (cluster) => askWithoutMajority(api, cluster));
   expect(api.problems).toEqual([]);
@@ -114,13 +117,13 @@ async function askUsers(ask: Ask): Promise<void> {
   expect(await status("POST /v1/roles", { name: "r" })).toBe(409);
   expect(await status("POST /v1/users", { name: "ada", password: "x", roles: ["r"] })).toBe(200);
   expect(await status("POST /v1/users", { name: "ada", password: null })).toBe(409);
-  expect(await status("POST /v1/users", { name: "eve", password: null, roles: ["no parameters"] })).toBe(404);
+  expect(await status("POST /v1/users", { name: "eve", password: null, roles: ["none"] })).toBe(404);
   expect(await status("PATCH /v1/users/ada", { revoke: ["r"], grant: ["root"], password: null })).toBe(200);
   expect(await status("PATCH /v1/users/ada", { password: "y", grant: ["r"] })).toBe(200);
   expect(await status("PATCH /v1/users/ada", { grant: ["r"] })).toBe(409);
   const revoke = rightsOfAllForms.map(({ access: _, ...range }) => range);
   expect(await status("PATCH /v1/roles/r", { grant: rightsOfAllForms, revoke })).toBe(200);
-  expect(await status("PATCH /v1/roles/r", { revoke: [{ key: "no parameters" }] })).toBe(404);
+  expect(await status("PATCH /v1/roles/r", { revoke: [{ key: "none" }] })).toBe(404);
   for (const call of ["GET /v1/users", "GET /v1/users/ada", "GET /v1/roles", "GET /v1/roles/r", "GET /v1/auth"])
     expect([call, await status(call)]).toEqual([call, 200]);
   for (const call of ["GET /v1/users/eve", "DELETE /v1/users/eve", "GET /v1/roles/eve", "DELETE /v1/roles/eve"])
@@ -218,7 +221,7 @@ async function askBatches(ask: Ask): Promise<void> {
     { op: "put", key: "a", value: "1", if_rev: 99 },
     { op: "get", key: "a" },
     { op: "get", key_b64: "/w==" },
-    { op: "del", key: "no parameters" },
+    { op: "del", key: "none" },
     { op: "del", key_b64: "AA==", if_rev: 1 },
     ...range,
   ];
@@ -236,10 +239,10 @@ async function askBatches(ask: Ask): Promise<void> {
   const then = [
     { op: "put", key: "t", value: "1" },
     { op: "put", key_b64: "/v4=", value_b64: "/w==", lease: 7 },
-    { op: "del", key: "no parameters" },
+    { op: "del", key: "none" },
     { op: "del", key_b64: "AA==" },
     ...range,
-    { op: "get", key: "no parameters" },
+    { op: "get", key: "none" },
     { op: "get", key: "a" },
     { op: "get", key_b64: "/w==" },
     { op: "range", prefix: "", limit: 1 },

@@ -41,7 +41,7 @@ test(
       c.start(`PROA_JOIN_TOKEN=${token} proa node start --join ${a.service} --advertise ${c.at}`, "is a voter"),
     ]);
     const anonymous = `XDG_CONFIG_HOME=/nowhere proa get greeting -e ${b.service} --ca ${pki}/ca.crt`;
-    await b.fails(anonymous, 8, "users");
+    await b.fails(anonymous, 8, "authentication is required");
     await b.ok("echo new-password | proa node reset-password");
     expect(await b.ok(`${anonymous} --user root:new-password`)).toBe("hello");
 

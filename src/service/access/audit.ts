@@ -4,7 +4,15 @@ import { jsonBytes } from "../../client/keys/key_text.ts";
 import { ByteReader } from "../../lib/byte_reader.ts";
 import type { ProaError } from "../../lib/errors.ts";
 import type { NodeService } from "../../node/mod.ts";
-import { CommandCursor, type CommandResult, decodeLease, decodeOnce, decodeTxn, readResult, readTxnResult } from "../../wire/mod.ts";
+import {
+  CommandCursor,
+  type CommandResult,
+  decodeLease,
+  decodeOnce,
+  decodeTxn,
+  readResult,
+  readTxnResult,
+} from "../../wire/mod.ts";
 import { groupZero, spaceOf } from "../group.ts";
 import type { ServiceOutcome, ServiceRequest } from "../request.ts";
 import { eventOfCommand } from "./audit_events.ts";

@@ -294,7 +294,7 @@ export const operationDocs: Readonly<Record<string, OperationDoc>> = {
   "PATCH /v1/spaces/{space}": {
     summary: "Change the quota or the voters of a space",
     body: json(spaceChangeBody),
-    answers: { 200: [json(shapes.space)] },
+    answers: { 200: [json(shapes.changedSpace)] },
     errors: [400, 404, 413, 503],
   },
   "DELETE /v1/spaces/{space}": {

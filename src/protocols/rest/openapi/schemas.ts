@@ -312,7 +312,6 @@ export const space = z.object({
   quota_bytes: number
     .nullable()
     .describe("the size limit for keys and values, beyond which puts are rejected; null: no limit"),
-  moving: z.literal(true).optional().describe("the space did not commit its new voters within the timeout of a PATCH"),
   wanted_voters: ids.nullable().describe("null: the space follows the cluster's voters"),
   voters: ids,
   leader: z
@@ -323,6 +322,9 @@ export const space = z.object({
   revision: number.nullable(),
   keys: number.nullable(),
   bytes: number.nullable().describe("the size of its keys and values"),
+});
+export const changedSpace = space.extend({
+  moving: z.literal(true).optional().describe("the space did not commit its new voters within the timeout of a PATCH"),
 });
 export const spaces = z.object({ spaces: z.array(space) });
 export const spaceRemoved = z.object({ removed: text });
