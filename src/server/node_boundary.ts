@@ -26,21 +26,21 @@ const observers = new Set<PropertyKey>([
  * An exception in a callback is an internal error even though the node called it.
  */
 export function withFailureBoundary(node: NodeService): NodeService {
-  const methods = new Map<PropertyKey, Method>();
-  return new Proxy(node, {
-    get(_, name): unknown {
-      const member: unknown = Reflect.get(node, name);
-      if (typeof member !== "function") return member;
-      let method = methods.get(name);
-      if (method === undefined) {
-        method = (member as Method).bind(node);
-        if (mutators.has(name)) method = containingCallback(fatal(method));
-        else if (observers.has(name)) method = containingCallback(method);
-        methods.set(name, method);
-      }
-      return method;
-    },
-  });
+  // Not a Proxy: each request accesses the node several times, and the compiler cannot inline a trap.
+  const descriptors: PropertyDescriptorMap = {};
+  for (
+    let owner: object | null = node;
+    owner !== null && owner !== Object.prototype;
+    owner = Reflect.getPrototypeOf(owner)
+  ) {
+    for (const [name, { value }] of Object.entries(Object.getOwnPropertyDescriptors(owner))) {
+      descriptors[name] ??=
+        typeof value === "function"
+          ? { value: guarded(name, (value as Method).bind(node)) }
+          : { get: () => node[name as keyof NodeService] };
+    }
+  }
+  return Object.defineProperties({}, descriptors) as NodeService;
 }
 
 /** The clock as request code sees it. An exception in a timer is an internal error. */
@@ -50,6 +50,11 @@ export function containedClock(clock: Clock): Clock {
     at: (deadline, callback) => clock.at(deadline, contained(callback)),
     defer: (callback) => clock.defer(contained(callback)),
   };
+}
+
+function guarded(name: string, method: Method): Method {
+  if (mutators.has(name)) return containingCallback(fatal(method));
+  return observers.has(name) ? containingCallback(method) : method;
 }
 
 function fatal(method: Method): Method {

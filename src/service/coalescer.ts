@@ -1,5 +1,6 @@
 /**
- * Merges the single-command or single-query calls that one client sends within one event-loop turn into one request.
+ * Merges the single-command or single-query calls of one client into one request, by group commit: a batch leaves at
+ * the end of the event-loop turn, or, while many calls are in flight, when their responses have arrived.
  * Each call is authorized and audited on its own, and no call fails because of another.
  */
 import type { Rules } from "../auth/rules.ts";
@@ -42,6 +43,10 @@ const batchBytesMin = 1024;
 const batchBytesMax = 256 * 1024;
 /** Fewer reads are merged, because each may return a value of the maximum size. */
 const callsMax = { write: 1024, read: 32 } as const;
+/** With fewer calls in flight, waiting would add latency and save little. */
+const busyCallsMin = 8;
+/** The longest wait for an earlier batch, which may be stuck at an unreachable leader. Milliseconds. */
+const waitMsMax = 5;
 /** Room before the commands, where the log entry that adopts them writes its header. */
 const headroom = new Uint8Array(payloadHeaderBytesMax);
 
@@ -49,6 +54,9 @@ export class Coalescer {
   private open: OpenBatch | null = null;
   /** The size of the last batch, so that the buffer of the next one need not grow. */
   private expectedBytes = batchBytesMin;
+  private callsInFlight = 0;
+  /** Set while the open batch waits for a response. */
+  private cancelWait: (() => void) | null = null;
 
   constructor(
     private readonly context: ServiceContext,
@@ -80,23 +88,31 @@ export class Coalescer {
     const { clock, access } = this.context;
     const writer = new ByteWriter(this.expectedBytes);
     writer.bytes(headroom);
-    clock.defer(() => this.flush());
+    if (this.callsInFlight < busyCallsMin) clock.defer(this.flush);
+    else this.cancelWait = clock.at(clock.now() + waitMsMax, this.flush);
     return (this.open = { writer, rules: access.rules, calls: [] });
   }
 
-  private flush(): void {
+  private readonly flush = (): void => {
+    this.cancelWait?.();
+    this.cancelWait = null;
     const batch = this.open;
     this.open = null;
     if (batch === null || batch.calls.length === 0) return;
     const { writer, rules, calls } = batch;
     const { pipeline, router, clock } = this.context;
-    this.expectedBytes = Math.max(batchBytesMin, Math.min(batchBytesMax, Math.ceil(writer.length * 1.1)));
+    this.expectedBytes = Math.max(batchBytesMin, Math.min(2 * batchBytesMax, Math.ceil(writer.length * 1.1)));
     const merged = { ...this.requestOf(writer.peek().subarray(headroom.length), calls.length), inFrame: true };
     const deadline = clock.now() + nodeTimeoutMs(merged.timeoutMs);
     // Without authentication only the format can be wrong, and one pass over the batch checks that.
     if (!rules.enabled && !pipeline.accepts(merged)) return this.split(batch, deadline);
-    router.route(merged, rules, deadline, (outcome) => this.distribute(batch, outcome, deadline));
-  }
+    this.callsInFlight += calls.length;
+    router.route(merged, rules, deadline, (outcome) => {
+      this.callsInFlight -= calls.length;
+      if (this.cancelWait !== null && this.callsInFlight < busyCallsMin) clock.defer(this.flush);
+      this.distribute(batch, outcome, deadline);
+    });
+  };
 
   private distribute(batch: OpenBatch, outcome: RouteOutcome, deadline: number): void {
     if (outcome.kind === "done") this.distributeResponses(batch, outcome);
