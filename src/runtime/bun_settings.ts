@@ -1,51 +1,43 @@
-/** How Bun runs a node: settings that it reads from the environment, and only when the process begins. */
+/** The engine settings of a node. Bun reads them from the environment, and only at process start. */
 import type { MemoryUse } from "./runtime.ts";
 
-/**
- * A node under load takes and frees a hundred megabytes a second; memory that the system has to clear costs more than all
- * that is done with it. And it shares its processors with others, which wait while it compiles.
- */
+/** Each group saves more than 10% of CPU time or memory on a workload of bench/compare.ts. */
 const normal: Readonly<Record<string, string>> = {
-  /** The allocator keeps what is freed for so long, in milliseconds: under load nearly all of it is asked for again before. */
+  // Keep freed memory for 10 s. Under load it is reused at once, and returning it doubles the page faults.
   MIMALLOC_PURGE_DELAY: "10000",
-  /** And looks for what is free among what is not no more often than that: every time it finds what is about to be asked for. */
   MIMALLOC_PURGE_HOLES_MIN_INTERVAL: "10000",
-  /** The collector does not hand single pages of its blocks back. */
-  BUN_JSC_decommitUnusedMarkedBlockPages: "0",
-  /** The heap may grow by a fifth of what lives in it before it is collected, and not to four times: the store is few objects, so that takes 30 ms. */
+  // Collect when the heap has grown by a fifth, on machines of any size. Stored values count as heap, so the default
+  // would let garbage grow to a multiple of the data.
   BUN_JSC_heapGrowthMaxIncrease: "0.2",
-  /** Else the line above counts only on machines with 16 GiB, and on smaller ones the heap doubles. */
   BUN_JSC_heapGrowthFunctionThresholdInMB: "0",
-  /** Old objects are looked at once less than this share of the heap is left for new ones. With the usual third, every second collection would. */
-  BUN_JSC_minEdenToOldGenerationRatio: "0.14",
-  /** How often it looks whether anything became garbage, in milliseconds: a node with a thousand idle spaces would do little else every second. */
+  // Let a small heap reach 64 MiB first. A fifth of it fills so fast that full collections add to the tail latency.
+  BUN_JSC_largeHeapSize: `${64 * 2 ** 20}`,
+  // Allocation triggers enough collections, so the timer runs every 30 s instead of every second.
   BUN_GC_TIMER_INTERVAL: "30000",
-  /** What runs is compiled to the last degree after ten times as much as usual: else that takes a third of a node's time at first, for what is seldom run, too. */
+  // Reserve the last compiler tier for the hottest code, which includes loops over batches. This halves compile time.
   BUN_JSC_thresholdForFTLOptimizeAfterWarmUp: "1000000",
-  /** Towards that a pass of a loop counts as much as a call, not a fifteenth: loops over the commands of a batch are where the time goes. */
   BUN_JSC_ftlTierUpCounterIncrementForLoop: "15",
 };
 
-/** For machines that have little: what is freed goes back at once, and what lives is collected sooner. */
+/** `--memory small` returns freed memory at once, collects sooner, and omits the last compiler tier. */
 const small: typeof normal = {
   ...normal,
   MIMALLOC_PURGE_DELAY: "0",
   MIMALLOC_PURGE_HOLES_MIN_INTERVAL: "100",
-  BUN_JSC_decommitUnusedMarkedBlockPages: "1",
   BUN_JSC_heapGrowthMaxIncrease: "0.1",
+  BUN_JSC_largeHeapSize: `${8 * 2 ** 20}`,
   BUN_GC_TIMER_INTERVAL: "1000",
-  /** The last degree of compiled code takes 4 MB. */
   BUN_JSC_useFTLJIT: "0",
 };
 
-/** For nodes that are started with them in their environment, and so need not begin anew. */
+/** A node that starts with these variables does not need to re-execute itself. */
 export const settingsOfNodes = normal;
 
 const settingsFor: Readonly<Record<MemoryUse, typeof normal>> = { normal, small };
 
 /**
- * Lets this process begin anew with the settings, unless it has them; what the user has set stays, unless that is what nodes
- * usually have. `args` are those of this program. Returns where that cannot be done.
+ * Re-executes this process with the settings and `args`, unless it has them or cannot. A variable that the user has set
+ * is kept, unless it has the normal value.
  */
 export function useSettingsOfNodes(args: readonly string[], memory: MemoryUse): void {
   const { env, execPath, platform } = process;
@@ -56,6 +48,6 @@ export function useSettingsOfNodes(args: readonly string[], memory: MemoryUse): 
   try {
     process.execve(execPath, [process.argv0, ...args], { ...env, ...Object.fromEntries(missing) });
   } catch {
-    // The executable was replaced just now: it serves as well without, only slower.
+    // The executable was replaced just now: the node runs without the settings.
   }
 }
