@@ -131,13 +131,13 @@ function send<T>(
     label,
     isFromLeader,
   };
-  return new Promise((resolve, reject: (error: unknown) => void) => {
+  return new Promise((resolve, reject) => {
     context.pipeline.submit(request, (outcome) => {
       if (outcome.kind === "failed") return reject(outcome.error);
       try {
         resolve(decode(new ByteReader(outcome.body), outcome.appliedIndex));
       } catch (error) {
-        reject(error);
+        reject(error instanceof Error ? error : new Error(String(error)));
       }
     });
   });

@@ -52,7 +52,7 @@ export function warnOfOthers(cluster: LocalCluster, { servers }: ClusterFile, co
     context.output.note("warning: commands go to the current context; to reach this demo: proa context use --none");
     return;
   }
-  const named = (context.globals.endpoints ?? []).join(",");
+  const named = context.globals.endpoints.join(",");
   const env = demoCommand(cluster, "env", context);
   context.output.note(
     context.env["PROA_ENDPOINTS"]

@@ -1,6 +1,6 @@
 /** The routes about the node and its cluster: status, health, leadership. */
 import { z } from "zod";
-import { invalidRequest, ProaError } from "../../../lib/errors.ts";
+import { invalidRequest, type ProaError } from "../../../lib/errors.ts";
 import { transferLeadership } from "../../../service/cluster/leadership.ts";
 import { spaceStatus } from "../../../service/cluster/status_json.ts";
 import { otherEndpoints } from "../../../service/errors.ts";

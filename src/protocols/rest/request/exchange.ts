@@ -1,6 +1,6 @@
 /** One HTTP request on its way through a handler, and what handlers share. */
 import { invalidRequest } from "../../../lib/errors.ts";
-import { ServerResponse } from "../../../net/http/response.ts";
+import type { ServerResponse } from "../../../net/http/response.ts";
 import type { ServerRequest, Upgrade } from "../../../net/http/types.ts";
 import type { Need } from "../../../service/access/need.ts";
 import type { Call } from "../../../service/call.ts";
