@@ -61,7 +61,7 @@ hostsTest(
     await b.ok("proa user add ada:password --role root");
     cpSync(join(b.home, ".local/state/proa/node/pki/ca.crt"), join(client.home, "ca.crt"));
     await client.fails("proa get greeting -e host-b:5001", 8, "requires TLS");
-    await client.fails("proa get greeting -e host-b:5001 --ca ca.crt", 8, "users");
+    await client.fails("proa get greeting -e host-b:5001 --ca ca.crt", 8, "authentication is required");
     await client.ok("proa context add prod -e host-a:5001,host-b:5001,host-c:5001 --ca ca.crt --user ada:password");
 
     const writing = client.ok("until [ -e stop ]; do proa kv incr counter || exit; done");
