@@ -37,7 +37,7 @@ export function withFailureBoundary(node: NodeService): NodeService {
       descriptors[name] ??=
         typeof value === "function"
           ? { value: guarded(name, (value as Method).bind(node)) }
-          : { get: () => node[name as keyof NodeService] };
+          : { get: (): unknown => Reflect.get(node, name) };
     }
   }
   return Object.defineProperties({}, descriptors) as NodeService;
