@@ -210,7 +210,9 @@ export class HttpClient {
       travelMs: this.network.travelMs,
     });
     const sentAt = performance.now();
-    const result = await this.ask(endpoint, withTimeout(withId(sending), timeoutMs), timeoutMs);
+    // Attempts get shorter near the deadline. Missing a slightly late rejection would turn "not applied" into "unknown".
+    const graceMs = kind === "identified" && sending.refusalMs !== null ? probeShareMs : 0;
+    const result = await this.ask(endpoint, withTimeout(withId(sending), timeoutMs), timeoutMs + graceMs);
     if (result.kind === "failed") {
       requireRetry(sending, endpoint, { kind: result.sent === "no" ? "notSent" : "lost", reason: result.reason });
       return setbackOf(result);
