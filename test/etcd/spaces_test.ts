@@ -58,10 +58,9 @@ test("each space has keys, leases and revisions of its own, also at a node that 
         headers: { "proa-space": "a" },
         body: JSON.stringify({ key: btoa("k") }),
       });
-      expect(await gateway.json()).toMatchObject({
-        count: "1",
-        kvs: [{ lease: expect.stringMatching(/^\d{19}$/) as string }],
-      });
+      const { count, kvs } = await gateway.json();
+      expect(count).toBe("1");
+      expect(kvs[0].lease).toMatch(/^\d{19}$/);
     }
     const [usual] = clients;
     if (usual === undefined) throw new Error("no client");
