@@ -16,7 +16,8 @@ const binary = join(root, "dist", process.platform === "win32" ? "proa.exe" : "p
  * Much of the time goes into waiting for processes, so more files run side by side than there are processors, those that take
  * longest first; and a busy machine is no failure.
  */
-const tests = ["test", `--parallel=${3 * availableParallelism()}`, "--timings=test/timings.json", "--timeout=60000"];
+const parallel = (perCore) => `--parallel=${perCore * availableParallelism()}`;
+const tests = ["test", "--timings=test/timings.json", "--timeout=60000"];
 /**
  * For everything that a test starts: most of it ends soon, so code has to run ten times as often as usual before it is compiled
  * to a higher degree. That saves a tenth of the processor time.
@@ -46,12 +47,16 @@ switch (verb) {
     build();
     // Long simulations, broken disks and networks, and builds are for test:long.
     // Files that share a process load what they test once.
-    handOver(bun, [...tests, "--no-isolate", "--path-ignore-patterns=test/long/**", ...rest], testEnvironment);
+    handOver(
+      bun,
+      [...tests, parallel(3), "--no-isolate", "--path-ignore-patterns=test/long/**", ...rest],
+      testEnvironment,
+    );
     break;
   case "test:long":
     install();
     build();
-    handOver(bun, [...tests, ...(rest.length > 0 ? rest : ["test/long"])], testEnvironment);
+    handOver(bun, [...tests, parallel(2), ...(rest.length > 0 ? rest : ["test/long"])], testEnvironment);
     break;
   default:
     fail(`Cannot run ${verb ?? "nothing"}: the verbs are install, page, start, test and test:long`);
