@@ -1,5 +1,6 @@
 /** Compares proa with etcd on the workloads of a control plane. docs/reference/benchmarks.md describes the method. */
 import { execFileSync } from "node:child_process";
+import { resolve } from "node:path";
 import { Command, InvalidArgumentError, Option } from "@commander-js/extra-typings";
 import { buildBinary } from "../scripts/build.ts";
 import { Cluster, type ClusterOptions } from "./compare/cluster.ts";
@@ -34,7 +35,7 @@ const options = new Command("bun bench/compare.ts")
 
 // Exit handlers stop the clusters.
 for (const signal of ["SIGINT", "SIGTERM"]) process.on(signal, () => process.exit(1));
-const proa = options.proa ?? buildBinary();
+const proa = resolve(options.proa ?? buildBinary());
 buildGoLoad();
 if (options.soak === undefined) await compare();
 else {

@@ -151,7 +151,7 @@ class Run {
     const count = Math.ceil(perSecond * this.options.seconds);
     for (let i = 0, next = this.startedAt; i < count && !this.isClosed; i++) {
       const due = (next -= (Math.log(1 - Math.random()) * 1000) / perSecond);
-      while (performance.now() < due) await sleep(due - performance.now());
+      while (performance.now() < due) await sleep(Math.max(0, due - performance.now()));
       call(i).then(() => this.record(due), this.failure.reject);
     }
     while (this.operations < count && !this.isClosed) await sleep(2);
