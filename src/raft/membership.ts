@@ -64,6 +64,7 @@ export function directoryOf({ directories }: Membership, id: NodeId): DirectoryN
 
 /** Whether both have the same members at the same addresses: they may differ in bindings to directories alone. */
 export function sameMembers(left: Membership, right: Membership): boolean {
+  if (left === right) return true;
   return (
     sameIds(left.voters, right.voters) &&
     sameIds(left.outgoing, right.outgoing) &&

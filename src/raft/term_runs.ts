@@ -21,6 +21,8 @@ export class TermRuns {
 
   /** The term of entry `index`, which must be the compacted one or lie at or before the end of the log; 0 for index 0. */
   termAt(index: Index): Term {
+    const last = this.runs.at(-1);
+    if (last !== undefined && index >= last.index) return last.term;
     if (index === this.compacted.index) return this.compacted.term;
     const position = this.runOf(index);
     assert(position >= 0, "term of an entry that is compacted or was never there");

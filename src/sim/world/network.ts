@@ -62,6 +62,8 @@ function describeDatagram({ from, to }: Link, { length }: Uint8Array): string {
   return `n${from} → n${to} datagram of ${length} bytes`;
 }
 
+const sharedBytes = 16 * 1024;
+
 export class SimNetwork {
   /** Nothing gets through here. */
   readonly cuts = new LinkSet();
@@ -73,7 +75,7 @@ export class SimNetwork {
   private era = 0;
   /** When the newest frame of each link arrives: nothing overtakes it while frames keep their order. */
   private readonly arrivals = new Map<number, number>();
-  private readonly writer = new ByteWriter(4096);
+  private writer = new ByteWriter(sharedBytes);
   private readonly delays: Random;
   private readonly losses: Random;
   private readonly repeats: Random;
@@ -162,8 +164,11 @@ export class SimNetwork {
   }
 
   private encode(message: Message): Uint8Array {
+    // Frames share a buffer, as they do after a socket read. A buffer for each frame would slow down every run.
+    if (this.writer.length > sharedBytes / 2) this.writer = new ByteWriter(sharedBytes);
+    const start = this.writer.length;
     writeFrame(this.writer, message, this.options.clusterId);
-    return this.writer.take();
+    return this.writer.peek().subarray(start);
   }
 
   private arrivalOf({ from, to }: Link): number {

@@ -17,6 +17,8 @@ const everything = ((): Uint8Array => {
   return writer.take();
 })();
 
+const answers = new ByteWriter();
+
 export class ObservedStore extends Store {
   /** What showed before the entry of which a part is applied. */
   private before: Uint8Array | null = null;
@@ -39,9 +41,9 @@ export class ObservedStore extends Store {
 
   /** Null where that is known only once the entry is applied. */
   private shown(): Uint8Array | null {
-    const answers = new ByteWriter();
+    answers.reset();
     return this.read(everything, answers, { clock: null, answersBytesMax: Infinity }) === "answered"
-      ? answers.take()
+      ? answers.copied()
       : null;
   }
 
