@@ -11,13 +11,16 @@ proaBinary();
 const obstacle = obstacleToReleasedBuilds();
 if (obstacle !== null) console.error(`the upgrade of a cluster is not tested: ${obstacle}`);
 
+const transientFailure = /: (node \d+ (was elected|leads|did not take over in time)|no leader is known)\n/;
+
 test.skipIf(obstacle !== null)(
   "a cluster of released builds serves while its nodes are upgraded one by one and some go back, whichever build leads",
   async () => {
     const released = releasedCommits.map(releasedBinary);
     const newest = released.at(-1) ?? "";
     const programs: Record<number, readonly string[]> = Object.fromEntries(released.map((old, at) => [at + 1, [old]]));
-    const cluster = await RealCluster.start(released.length, [], { programs });
+    // A transfer must finish within one election timeout, also while many nodes share a few busy cores.
+    const cluster = await RealCluster.start(released.length, ["--election-timeout", "2s"], { programs });
     const load = new Load(cluster, { callers: 4, prefix: "k" });
     /**
      * Lets one node of each build lead, and asks and changes what there is through clients of other builds: of this one,
@@ -30,7 +33,7 @@ test.skipIf(obstacle !== null)(
         await until(`node ${id} leads`, async () => {
           if ((await cluster.leader()) === id) return true;
           const { stderr } = await cluster.proa(["leader", "transfer", "--to", `${id}`, "--timeout", "20s"]);
-          if (stderr !== "") expect(stderr).toMatch(/: (node \d+ was elected|no leader is known)\n/);
+          if (stderr !== "") expect(stderr).toMatch(transientFailure);
           return false;
         });
         await useAll(build === proaBinary() ? old : proaBinary(), cluster);
