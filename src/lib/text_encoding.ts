@@ -37,8 +37,6 @@ export function textFormOf(head: Uint8Array): TextForm {
 }
 
 const otherForms: readonly (readonly [string, readonly number[]])[] = [
-  ["it is compressed with gzip: unpack it with gzip -d", [0x1f, 0x8b]],
-  ["it is compressed with zstd: unpack it with zstd -d", [0x28, 0xb5, 0x2f, 0xfd]],
   ["it is compressed with xz: unpack it with xz -d", [0xfd, 0x37, 0x7a, 0x58, 0x5a, 0x00]],
   ["it is compressed with bzip2: unpack it with bzip2 -d", [0x42, 0x5a, 0x68]],
   ["it is a zip archive or a workbook: unpack it, or save the sheet as CSV", [0x50, 0x4b, 0x03, 0x04]],
@@ -56,10 +54,19 @@ const otherForms: readonly (readonly [string, readonly number[]])[] = [
 /** At the 16th byte of a database of bbolt, which `etcdctl snapshot save` writes. */
 const boltMagic = [0xed, 0xda, 0x0c, 0xed];
 
-/** What a file is that begins with `head` and holds no text that can be read; null for a text. Completes "Cannot read FILE: ". */
+/** The binary formats that a snapshot file may have, apart from proa's own. */
+export function binaryFormatOf(head: Uint8Array): "bbolt" | "gzip" | "zstd" | null {
+  if (beginsWith(head.subarray(16), boltMagic)) return "bbolt";
+  if (beginsWith(head, [0x1f, 0x8b])) return "gzip";
+  return beginsWith(head, [0x28, 0xb5, 0x2f, 0xfd]) ? "zstd" : null;
+}
+
+/** Why a file that starts with `head` is not readable text, or null if it is. Completes "Cannot read FILE: ". */
 export function otherFormOf(head: Uint8Array): string | null {
-  if (beginsWith(head.subarray(16), boltMagic))
+  const format = binaryFormatOf(head);
+  if (format === "bbolt")
     return "it is a snapshot of etcd: use proa snapshot restore, or import the output of etcdctl get -w json";
+  if (format !== null) return `it is compressed with ${format}: unpack it with ${format} -d`;
   return otherForms.find(([, magic]) => beginsWith(head, magic))?.[0] ?? null;
 }
 

@@ -6,7 +6,7 @@ import { pipeline } from "node:stream/promises";
 import { createGunzip, createZstdDecompress } from "node:zlib";
 import { errorCode } from "../../../src/lib/system_errors.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
-import { otherFormOf } from "../../../src/lib/text_encoding.ts";
+import { binaryFormatOf, otherFormOf } from "../../../src/lib/text_encoding.ts";
 
 /** The longest beginning by which a form is known. Bytes. */
 const headBytes = 20;
@@ -16,10 +16,11 @@ const headBytes = 20;
  * USAGE for another compression, DATA_CORRUPT where the damage shows (zstd hands out a cut-off file without a word), and LOCAL_RESOURCE where there is no room for the copy.
  */
 export async function withPlainFile<T>(path: string, work: (path: string) => T): Promise<T> {
-  const form = otherFormOf(headOf(path));
-  if (form === null || form.includes("snapshot of etcd")) return work(path);
-  const unpack = /gzip/.test(form) ? createGunzip() : /zstd/.test(form) ? createZstdDecompress() : null;
-  if (unpack === null) throw new ProaError("USAGE", `Cannot use ${path}: ${form}`);
+  const head = headOf(path);
+  const [format, problem] = [binaryFormatOf(head), otherFormOf(head)];
+  if (problem === null || format === "bbolt") return work(path);
+  if (format === null) throw new ProaError("USAGE", `Cannot use ${path}: ${problem}`);
+  const unpack = format === "gzip" ? createGunzip() : createZstdDecompress();
   const directory = mkdtempSync(join(tmpdir(), "proa-snapshot-"));
   const remove = (): void => {
     rmSync(directory, { recursive: true, force: true });
