@@ -1,6 +1,7 @@
 /** The TCP of Node.js under the HTTP server. `node:http` offers no way to bound the requests that are sent ahead. */
-import { createServer, type Socket } from "node:net";
+import type { Socket } from "node:net";
 import { PlainClient } from "../net/http/client_connection.ts";
+import { listenForSockets } from "../net/http/node_listener.ts";
 import { serveHttp } from "../net/http/server.ts";
 import type { ByteStream, Listen, StreamReceiver } from "../net/http/stream.ts";
 import type { HttpServer, ServeOptions } from "../net/http/types.ts";
@@ -9,24 +10,11 @@ export function serveNode(options: ServeOptions): HttpServer {
   return serveHttp(options, listenNode);
 }
 
-export const listenNode: Listen = ({ hostname, port }, accept) => {
-  const server = createServer({ allowHalfOpen: true, noDelay: true }, (socket) => {
+export const listenNode: Listen = (address, accept) =>
+  listenForSockets(address, (socket) => {
     const stream = new NodeStream(socket);
     stream.receive(accept(stream));
   });
-  const bound = new Promise<void>((resolve, reject) => {
-    server.on("error", reject);
-    server.listen({ host: hostname, port, exclusive: true }, resolve);
-  });
-  return {
-    get port() {
-      const address = server.address();
-      return typeof address === "object" && address !== null ? address.port : port;
-    },
-    bound,
-    close: () => void server.close(),
-  };
-};
 
 class NodeStream implements ByteStream {
   readonly client: PlainClient;

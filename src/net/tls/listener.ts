@@ -1,31 +1,19 @@
 /** A listener whose connections speak TLS, in the place of a plain one: under the HTTP server, or any other protocol. */
-import { createServer, type Socket } from "node:net";
+import type { Socket } from "node:net";
 import type { ClientConnection } from "../http/client_connection.ts";
+import { listenForSockets } from "../http/node_listener.ts";
 import type { ByteStream, Listen, StreamReceiver } from "../http/stream.ts";
 import { TlsServerSide, type TlsServerOptions } from "./server_side.ts";
 
 /** Listens as {@link Runtime.listen} does, but binds the port only after the call: see `bound` of what it returns. */
 export function listenWithTls(options: TlsServerOptions): Listen {
   const side = new TlsServerSide(options);
-  return ({ hostname, port }, accept) => {
-    const server = createServer({ allowHalfOpen: true, noDelay: true }, (raw) => {
+  return (address, accept) =>
+    listenForSockets(address, (raw) => {
       const stream = new SocketStream(raw);
       stream.receiver = accept(stream);
       side.unwrap(raw, (socket, client) => stream.open(socket, client));
     });
-    const bound = new Promise<void>((resolve, reject) => {
-      server.on("error", reject);
-      server.listen({ host: hostname, port, exclusive: true }, resolve);
-    });
-    return {
-      get port() {
-        const address = server.address();
-        return typeof address === "object" && address !== null ? address.port : port;
-      },
-      bound,
-      close: () => void server.close(),
-    };
-  };
 }
 
 /** A connection from the moment when it was accepted; what is written before the end of its handshake waits for that. */
