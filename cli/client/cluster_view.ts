@@ -196,19 +196,19 @@ function disagreementsOf(reports: readonly NodeReport[]): readonly string[] {
     {
       many: "transports",
       of: ({ transport }: NodeReport) => transport.kind,
-      mend: "start all with the same --transport",
+      fix: "start all with the same --transport",
     },
     {
       many: "cluster keys",
       of: ({ transport }: NodeReport) => transport.key ?? "none",
-      mend: "give all the same --cluster-key-file",
+      fix: "give all the same --cluster-key-file",
     },
   ];
-  return ways.flatMap(({ many, of, mend }) => {
+  return ways.flatMap(({ many, of, fix }) => {
     const groups = Map.groupBy(reports, of);
     if (groups.size < 2) return [];
     const parts = [...groups].map(([way, nodes]) => `${way} (${nodes.map(({ node_id }) => node_id).join(", ")})`);
-    return [`nodes have different ${many} and cannot communicate: ${parts.join(", ")}; ${mend}`];
+    return [`nodes have different ${many} and cannot communicate: ${parts.join(", ")}; ${fix}`];
   });
 }
 

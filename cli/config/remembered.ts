@@ -6,7 +6,7 @@ import { readStateJson, writeStateFile } from "../../src/server/state_files.ts";
 import { type NodeSettingName, type NodeValues, settingOf } from "./node_settings.ts";
 import type { Sourced } from "./resolve.ts";
 
-/** A start inherits the settings of a group that it does not give, unless it defines the whole group anew. */
+/** Omitted settings are inherited from the last start, unless a setting in `replacedBy` replaces their group. */
 const groups: readonly {
   readonly names: readonly NodeSettingName[];
   readonly replacedBy: readonly NodeSettingName[];

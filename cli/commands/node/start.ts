@@ -1,4 +1,4 @@
-/** How `proa node start` begins: finds out what the node is started with, then loads what serves. */
+/** Resolves the settings of `proa node start`, and then loads the server. */
 import { resolveNode, sourcedSettings, valuesOf } from "../../config/resolve.ts";
 import { inheritSettings } from "../../config/remembered.ts";
 import { refuseUnreadableFiles } from "./file_access.ts";
@@ -24,14 +24,14 @@ export async function startNodeWith(options: StartRequest, context: Context): Pr
   });
   // With normal settings, the allocator keeps hundreds of megabytes of freed memory under load.
   const memory = (values.memoryLimit ?? memoryLimit()) < 2 ** 30 ? "small" : values.memory;
-  context.runtime.prepareToServe(memory); // may begin anew: what is loaded by now is loaded twice
+  context.runtime.prepareToServe(memory); // may re-execute the process, so the server code is imported afterwards
   const { runNode } = await import("./run.ts");
   const read = async (): Promise<typeof atStart> =>
     valuesOf(sourcedSettings({ ...sources, file: await configFile(options, context) }));
   return runNode({ ...values, memory }, { ...options, configuration: { atStart, read } }, context);
 }
 
-/** What reads configuration files is large: only nodes that have one load it. */
+/** The parser is large, so it is loaded only if there is a configuration file. */
 async function configFile(options: StartRequest, { env }: Context): Promise<ConfigFile | null> {
   if ((options.config ?? env["PROA_CONFIG"] ?? "") === "") return null;
   return (await import("../../config/config_file.ts")).configFileOf(options, env);

@@ -9,13 +9,13 @@ export type Shape =
 
 export type TomlValue = string | number | boolean | readonly string[];
 
-/** One setting. `V` is what its value is once all sources were asked. */
+/** One setting. `V` is the type of its resolved value. */
 export interface NodeSetting<V> {
   readonly option: OptionSpec<V | undefined>;
-  /** Where it stands in a configuration file: `transport.kind`. */
+  /** The key in a configuration file, such as `transport.kind`. */
   readonly key: string;
   readonly shape: Shape;
-  /** What the example file says. */
+  /** The value in the example file. */
   readonly sample: TomlValue;
   /** Whether a node cannot start without it. */
   readonly isNeeded: boolean;

@@ -2,7 +2,7 @@
 import type { NodeReport } from "../../../../src/client/node_status.ts";
 import type { Examination } from "../examination.ts";
 import { nodesText, type Finding, type Severity } from "../finding.ts";
-import { restartWith } from "../mend.ts";
+import { restartWith } from "../fixes.ts";
 
 interface Shared {
   readonly check: string;
@@ -14,7 +14,7 @@ interface Shared {
   /** What follows from it. */
   readonly so: string;
   /** For a node that differs from most. */
-  readonly mend: (found: Examination, odd: { readonly id: number; readonly usual: string }) => string;
+  readonly fix: (found: Examination, odd: { readonly id: number; readonly usual: string }) => string;
 }
 
 const shared: readonly Shared[] = [
@@ -24,7 +24,7 @@ const shared: readonly Shared[] = [
     of: ({ transport }) => transport.kind,
     many: "transports",
     so: "they cannot communicate",
-    mend: (found, { id, usual }) => restartWith(found, id, `--transport ${usual}`),
+    fix: (found, { id, usual }) => restartWith(found, id, `--transport ${usual}`),
   },
   {
     check: "keys",
@@ -32,7 +32,7 @@ const shared: readonly Shared[] = [
     of: ({ transport }) => transport.key ?? "none",
     many: "cluster keys",
     so: "they cannot communicate",
-    mend: (found, { id, usual }) =>
+    fix: (found, { id, usual }) =>
       restartWith(
         found,
         id,
@@ -46,7 +46,7 @@ const shared: readonly Shared[] = [
     order: (a, b) => releaseOf(b).localeCompare(releaseOf(a), "en", { numeric: true }),
     many: "versions",
     so: "an upgrade is not finished",
-    mend: (found, { id }) => restartWith(found, id, "INSTALL_THE_NEWER_BUILD && proa node start …"),
+    fix: (found, { id }) => restartWith(found, id, "INSTALL_THE_NEWER_BUILD && proa node start …"),
   },
   {
     check: "settings",
@@ -57,7 +57,7 @@ const shared: readonly Shared[] = [
     },
     many: "election timeouts",
     so: "the nodes with the shortest timeout start most elections",
-    mend: (found, { id, usual }) => restartWith(found, id, `--election-timeout ${usual.replace(" ", "")}`),
+    fix: (found, { id, usual }) => restartWith(found, id, `--election-timeout ${usual.replace(" ", "")}`),
   },
 ];
 
@@ -67,7 +67,7 @@ function releaseOf(version: string): string {
 }
 
 export function agreementFindings(found: Examination): readonly Finding[] {
-  return shared.flatMap(({ check, severity, of, order = () => 0, many, so, mend }): readonly Finding[] => {
+  return shared.flatMap(({ check, severity, of, order = () => 0, many, so, fix }): readonly Finding[] => {
     const told = found.reports.flatMap((report) => {
       const value = of(report, found);
       return value === null ? [] : [{ id: report.node_id, value }];
@@ -81,6 +81,6 @@ export function agreementFindings(found: Examination): readonly Finding[] {
     const parts = groups.map(([value, nodes]) => `${value} (${nodesText(nodes.map(({ id }) => id))})`);
     const message = `nodes have different ${many}, so ${so}: ${parts.join(", ")}`;
     const nodes = odd.flatMap(([, members]) => members.map(({ id }) => id));
-    return [{ severity, check, nodes, here: false, message, command: mend(found, { id: first.id, usual: usual[0] }) }];
+    return [{ severity, check, nodes, here: false, message, command: fix(found, { id: first.id, usual: usual[0] }) }];
   });
 }

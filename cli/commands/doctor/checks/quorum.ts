@@ -2,7 +2,7 @@
 import type { NodeRow } from "../../../client/cluster_view.ts";
 import type { Examination } from "../examination.ts";
 import type { Finding } from "../finding.ts";
-import { startAgain } from "../mend.ts";
+import { startAgain } from "../fixes.ts";
 
 const check = "quorum";
 const common = { check, here: false } as const;

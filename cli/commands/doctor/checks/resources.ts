@@ -3,7 +3,7 @@ import type { MachineReport } from "../../../client/machine_report.ts";
 import { syncMsMax, type Examination } from "../examination.ts";
 import { bytesText } from "../../../output/bytes_text.ts";
 import { nodesText, type Finding } from "../finding.ts";
-import { restartWith } from "../mend.ts";
+import { restartWith } from "../fixes.ts";
 import { quoteLine } from "../../../../src/lib/shell_quote.ts";
 
 /** Room for a snapshot beside the old one, and for the log that grows meanwhile: twice what there is, and this. Bytes. */

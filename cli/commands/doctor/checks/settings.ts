@@ -2,7 +2,7 @@
 import type { MachineReport, StartReport } from "../../../client/machine_report.ts";
 import type { Examination } from "../examination.ts";
 import { nodesText, type Finding } from "../finding.ts";
-import { restartWith } from "../mend.ts";
+import { restartWith } from "../fixes.ts";
 import { isLoopbackName, parseHost } from "../../../../src/lib/hosts.ts";
 
 /** File systems that forget everything when their machine stops. */
@@ -13,7 +13,7 @@ const onNetwork = new Set(["nfs", "cifs", "smb", "smb2", "9p"]);
 interface Rule {
   readonly applies: (node: Started, found: Examination) => boolean;
   readonly says: (nodes: string) => string;
-  readonly mend: (found: Examination, id: number) => string;
+  readonly fix: (found: Examination, id: number) => string;
 }
 
 interface Started {
@@ -27,34 +27,34 @@ const rules: readonly Rule[] = [
     applies: ({ id }, { reports }) => reports.some((node) => node.node_id === id && node.accepts_strangers === true),
     says: (nodes) =>
       `anyone who can reach the replicate port of ${nodes} can read and change all data: it has neither certificates nor a cluster key`,
-    mend: () => "openssl rand -hex 32 > cluster.key, then start all nodes with --cluster-key-file cluster.key",
+    fix: () => "openssl rand -hex 32 > cluster.key, then start all nodes with --cluster-key-file cluster.key",
   },
   {
     applies: ({ start }, { hasUsers }) => isOpen(start.service) && !start.needsCertificate && hasUsers === false,
     says: (nodes) =>
       `anyone who can reach the service port of ${nodes} can read and change all keys: clients need neither a certificate nor a user`,
-    mend: () => "proa user add root && proa auth enable",
+    fix: () => "proa user add root && proa auth enable",
   },
   {
     applies: ({ start }) => start.takesFaults && isOpen(start.service),
     says: (nodes) => `${nodes} has fault injection enabled: --allow-faults is for tests`,
-    mend: (found, id) => restartWith(found, id, "(without --allow-faults)"),
+    fix: (found, id) => restartWith(found, id, "(without --allow-faults)"),
   },
   {
     applies: ({ start, machine }) => !start.takesFaults && inMemory.has(machine.disk?.fileSystem ?? ""),
     says: (nodes) => `the data of ${nodes} is in memory (tmpfs): when the machine stops, acknowledged writes are gone`,
-    mend: (found, id) => restartWith(found, id, "mv DIRECTORY DISK && proa node start …"),
+    fix: (found, id) => restartWith(found, id, "mv DIRECTORY DISK && proa node start …"),
   },
   {
     applies: ({ machine }) => onNetwork.has(machine.disk?.fileSystem ?? ""),
     says: (nodes) => `the data of ${nodes} is on a network file system, whose locks and syncs cannot be relied on`,
-    mend: (found, id) => restartWith(found, id, "mv DIRECTORY LOCAL_DISK && proa node start …"),
+    fix: (found, id) => restartWith(found, id, "mv DIRECTORY LOCAL_DISK && proa node start …"),
   },
   {
     applies: ({ id, start }, { roundTrips }) =>
       isOpen(start.replicate) && (roundTrips.get(id) ?? 0) > start.electionTimeoutMs / 4, // on one machine that is load, which passes
     says: (nodes) => `the election timeout is too short for the latency to ${nodes}: it should be ten round trips`,
-    mend: (found, id) => restartWith(found, id, "--election-timeout 2s --heartbeat 200ms"),
+    fix: (found, id) => restartWith(found, id, "--election-timeout 2s --heartbeat 200ms"),
   },
 ];
 
@@ -62,7 +62,7 @@ export function settingFindings(found: Examination): readonly Finding[] {
   const started = [...found.machines].flatMap(([id, machine]) =>
     machine.start === null ? [] : [{ id, start: machine.start, machine }],
   );
-  return rules.flatMap(({ applies, says, mend }): readonly Finding[] => {
+  return rules.flatMap(({ applies, says, fix }): readonly Finding[] => {
     const unsafe = started.filter((node) => applies(node, found));
     const [first] = unsafe;
     if (first === undefined) return [];
@@ -75,7 +75,7 @@ export function settingFindings(found: Examination): readonly Finding[] {
         nodes,
         here,
         message: says(nodesText(nodes)),
-        command: mend(found, first.id),
+        command: fix(found, first.id),
       },
     ];
   });
