@@ -37,12 +37,12 @@ export const timeToLive: Parse<number> = (value) => {
   throw new InvalidValueError("expected a duration such as 30s, 5m, 12h or 7d");
 };
 
-const bytesOfUnit: Readonly<Record<string, number>> = { "": 1, b: 1, kib: 2 ** 10, mib: 2 ** 20, gib: 2 ** 30 };
-
-/** Bytes of a size such as `64MiB`, `1.5GiB` or `4096`: above zero. */
+/** Parses a positive size such as `4096`, `512MB`, `1.5GiB` or `2Gi` into bytes. */
 export const byteSize: Parse<number> = (value) => {
-  const match = /^(\d{1,15}(?:\.\d{1,6})?) ?(b|kib|mib|gib|)$/.exec(value.toLowerCase());
-  const bytes = Math.round(Number(match?.[1]) * (bytesOfUnit[match?.[2] ?? ""] ?? 1));
+  const [, amount, prefix, suffix] =
+    /^(\d{1,15}(?:\.\d{1,6})?) ?(?:b?|([kmgt])(b|ib?))$/.exec(value.toLowerCase()) ?? [];
+  const power = prefix === undefined ? 0 : 1 + "kmgt".indexOf(prefix);
+  const bytes = Math.round(Number(amount) * (suffix === "b" ? 1000 : 1024) ** power);
   if (!Number.isSafeInteger(bytes) || bytes < 1)
     throw new InvalidValueError("expected a size such as 4096, 512KiB or 64MiB");
   return bytes;

@@ -1,6 +1,6 @@
 /** Values as they are typed, and what is refused. */
 import { describe, expect, test } from "bun:test";
-import { choice, duration, endpoint, integer, list, switchText, text } from "../../cli/parser/values.ts";
+import { byteSize, choice, duration, endpoint, integer, list, switchText, text } from "../../cli/parser/values.ts";
 
 describe("a duration", () => {
   for (const [typed, millis] of [
@@ -76,4 +76,18 @@ test("an endpoint is a host and a port", () => {
   ]) {
     expect(() => endpoint(typed)).toThrow("expected host:port");
   }
+});
+
+test("a size takes decimal and binary units, also as Kubernetes spells them", () => {
+  expect(["512MB", "1.5 gb", "4kB", "512MiB", "512Mi", "1TiB", "7B"].map((size) => byteSize(size))).toEqual([
+    512e6,
+    1.5e9,
+    4000,
+    2 ** 29,
+    2 ** 29,
+    2 ** 40,
+    7,
+  ]);
+  // Docker reads 512M as binary and Kubernetes as decimal.
+  for (const size of ["512M", "0MB", "MB", "1iB"]) expect(() => byteSize(size)).toThrow("expected a size");
 });
