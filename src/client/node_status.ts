@@ -20,6 +20,8 @@ export interface NodeReport {
     readonly voters: readonly number[];
     readonly outgoing: readonly number[];
     readonly learners: readonly number[];
+    /** The ids of removed members, which cannot be used again. */
+    readonly retired?: readonly number[];
   };
   /** Whether its replicate port believes everybody who reaches it; a node of an older build does not say. */
   readonly accepts_strangers?: boolean;
@@ -67,6 +69,7 @@ export function isNodeReport(value: unknown): value is NodeReport {
     isListOf(members["voters"], isNumber) &&
     isListOf(members["outgoing"], isNumber) &&
     isListOf(members["learners"], isNumber) &&
+    isListOf(members["retired"] ?? [], isNumber) &&
     isListOf(
       servers,
       (server) => isRecord(server) && isNumber(server["id"]) && typeof server["service"] === "string",

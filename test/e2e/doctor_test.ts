@@ -173,3 +173,11 @@ async function write(cluster: RealCluster, load: { readonly ends: boolean }): Pr
   for (let at = 0; !load.ends; at++)
     await (await fetch(`http://${cluster.endpoint(1)}/v1/kv/k${at}`, { method: "PUT", body: "x" })).arrayBuffer();
 }
+
+test("doctor does not suggest the id of a removed member", () =>
+  withCluster(async (cluster) => {
+    expect((await cluster.proa(["cluster", "remove", "2", "--timeout", "40s"])).status).toBe(0);
+    await cluster.forget(2);
+    await cluster.leader();
+    expect((await cluster.proa(["doctor"])).stdout).toContain("proa cluster add 3 HOST:PORT");
+  }, 2));

@@ -16,6 +16,12 @@ export function restartWith(found: Examination, id: number, change: string): str
   return `proa node stop --data ${data}; ${change.includes("&&") ? change : `proa node start --id ${id} ${change} --data ${data} …`}`;
 }
 
+/** An id that no current or removed member has. */
+export function unusedId(reports: Examination["reports"]): number {
+  const used = reports.flatMap(({ servers, members }) => [...servers.map(({ id }) => id), ...(members.retired ?? [])]);
+  return Math.max(0, ...used) + 1;
+}
+
 function serverList(reports: Examination["reports"]): string {
   const [first] = reports;
   const servers = first?.servers ?? [];

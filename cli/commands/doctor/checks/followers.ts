@@ -1,6 +1,7 @@
 /** Followers that lag or cannot catch up. */
 import type { Examination } from "../examination.ts";
 import type { Finding } from "../finding.ts";
+import { unusedId } from "../fixes.ts";
 
 export function followerFindings({ leader, lagging, reports, view }: Examination): readonly Finding[] {
   const hasAlarm = (id: number): boolean => view.alarms.some(({ kind, node }) => kind === "ROLLBACK" && node === id);
@@ -35,8 +36,7 @@ interface Peer {
 /** A follower that will not recover by itself. */
 function stuckFinding({ id, state, reports }: Peer): readonly Finding[] {
   const about = { severity: "critical", nodes: [id], here: false } as const;
-  const ids = reports[0]?.servers.map((server) => server.id) ?? [];
-  const replace = `proa cluster remove ${id} && proa cluster add ${Math.max(id, ...ids) + 1} HOST:PORT`;
+  const replace = `proa cluster remove ${id} && proa cluster add ${unusedId(reports)} HOST:PORT`;
   switch (state) {
     case "reverted":
       return [

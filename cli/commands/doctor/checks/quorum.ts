@@ -2,7 +2,7 @@
 import type { NodeRow } from "../../../client/cluster_view.ts";
 import type { Examination } from "../examination.ts";
 import type { Finding } from "../finding.ts";
-import { startAgain } from "../fixes.ts";
+import { startAgain, unusedId } from "../fixes.ts";
 
 const check = "quorum";
 const common = { check, here: false } as const;
@@ -46,14 +46,13 @@ function votersFinding(found: Examination, missing: readonly NodeRow[]): readonl
 /** A cluster that was made so: one node is a choice, two are worse than one. */
 function tooFew({ view, reports, isManaged }: Examination): Finding {
   const { voters } = view;
-  const id = Math.max(0, ...(reports[0]?.servers ?? []).map((server) => server.id)) + 1;
   const message =
     voters === 1
       ? "the cluster has one voter: it tolerates no failure; three voters tolerate one"
       : "the cluster has two voters: it stops when either fails; three voters tolerate one failure";
   const command = isManaged
     ? "proa token create; on a new host: proa node start --join HOST --token TOKEN"
-    : `proa cluster add ${id} HOST:PORT`;
+    : `proa cluster add ${unusedId(reports)} HOST:PORT`;
   return { ...common, severity: voters === 1 ? "advice" : "warning", nodes: [], message, command };
 }
 
