@@ -12,8 +12,6 @@ export interface NodeLimits extends ReplicaLimits {
   readonly applyKeysMax: number;
   /** Whether this node, as leader, compacts the history according to the cluster settings. Default: true. */
   readonly autoCompaction?: boolean;
-  /** The memory that the process must stay under. Default: the limit of its cgroup, or all memory. Bytes. */
-  readonly memoryLimitBytes?: number;
 }
 
 export const defaultLimits: NodeLimits = {

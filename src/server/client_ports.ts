@@ -9,7 +9,6 @@ import { spareDescriptors } from "../net/http/descriptors.ts";
 import { containInternalErrors } from "../net/http/failure_boundary.ts";
 import type { Node } from "../node/mod.ts";
 import { machineOf } from "../runtime/machine.ts";
-import { memoryLimit } from "../runtime/memory_limit.ts";
 import { systemClock } from "../runtime/system_clock.ts";
 import { defaultServiceLimits } from "../service/limits.ts";
 import { snapshotsDirectory } from "../storage/mod.ts";
@@ -57,7 +56,7 @@ export async function openClientPorts(
     port,
     allowedHosts: settings.allowedHosts ?? [],
     spareDescriptors: spareDescriptors(),
-    memoryLimitBytes: settings.limits.memoryLimitBytes ?? memoryLimit(),
+    memoryLimitBytes: settings.memoryLimitBytes,
     breakable,
     audit,
     demo: breakable?.demo ?? null,
@@ -86,7 +85,7 @@ export async function openClientPorts(
       ...(settings.etcdSpace !== undefined && { space: settings.etcdSpace }),
       allowedHosts: settings.allowedHosts ?? [],
       connectionLimit: service.connectionLimit,
-      memoryLimitBytes: settings.limits.memoryLimitBytes ?? memoryLimit(),
+      memoryLimitBytes: settings.memoryLimitBytes,
     });
     running.defer(() => server.stop());
     const scheme = secure === null ? "http" : "https";

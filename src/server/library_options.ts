@@ -5,6 +5,7 @@ import { type ListenAddress, parseListenAddress } from "../local/listen_address.
 import { parseServers } from "../local/server_list.ts";
 import type { NodeTlsSettings } from "../net/tls/node_tls.ts";
 import { defaultLimits } from "../node/mod.ts";
+import { memoryLimit } from "../runtime/memory_limit.ts";
 import type { NodeOptions } from "./node_options.ts";
 import type { NodeSettings } from "./settings.ts";
 
@@ -30,6 +31,7 @@ export async function settingsOf(options: NodeOptions): Promise<NodeSettings> {
     data: resolve(data),
     cluster,
     limits,
+    memoryLimitBytes: memoryLimit(),
     transport,
     tls: tlsOf(options.tls),
     allowedHosts: options.allowedHosts ?? [],

@@ -4,7 +4,6 @@ import process from "node:process";
 import { type GuardedTransport, HealthMonitor } from "../health/mod.ts";
 import type { Logger } from "../lib/logger.ts";
 import type { Node } from "../node/mod.ts";
-import { memoryLimit } from "../runtime/memory_limit.ts";
 import { systemClock } from "../runtime/system_clock.ts";
 import { DiskSpace, type GroupCommitStorage, readQuarantine, writeQuarantine } from "../storage/mod.ts";
 import type { NodeSettings } from "./settings.ts";
@@ -25,7 +24,7 @@ export function monitorHealth(node: Node, settings: NodeSettings, { storage, tra
     process: randomInt(2 ** 47),
     disk: new DiskSpace(data),
     shrinkLog: (copyBytesMax) => storage.shrink(copyBytesMax),
-    memoryLimitBytes: settings.limits.memoryLimitBytes ?? memoryLimit(),
+    memoryLimitBytes: settings.memoryLimitBytes,
     autoCompaction: settings.limits.autoCompaction ?? true,
     residentBytes: () => process.memoryUsage.rss(),
     quarantine: readQuarantine(data, node.id),

@@ -30,6 +30,8 @@ export interface NodeSettings {
   readonly data: string;
   readonly cluster: string;
   readonly limits: NodeLimits;
+  /** The memory that the process must stay under. */
+  readonly memoryLimitBytes: number;
   readonly transport: TransportSettings;
   /** Certificates, and who is served without; null, and left out, for a node that speaks no TLS. */
   readonly tls?: NodeTlsSettings | null;

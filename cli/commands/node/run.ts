@@ -32,6 +32,8 @@ import { type Configuration, reloadConfiguration } from "./reload.ts";
 /** How long a node may take to close its connections and its log. Milliseconds. */
 const closeMs = 10_000;
 
+type ResolvedValues = NodeValues & { readonly memoryLimit: number };
+
 /** What only the command line says. */
 export interface TypedAlone extends ManagedFlags {
   readonly allowFaults: string | undefined;
@@ -51,7 +53,7 @@ export interface Variant {
 
 /** Runs until SIGTERM, SIGINT or, if asked for, the end of stdin; then ends the process with 143, 130 or 0. */
 export async function runNode(
-  values: NodeValues,
+  values: ResolvedValues,
   options: TypedAlone & { readonly configuration: Configuration },
   context: Context,
 ): Promise<never> {
@@ -141,7 +143,7 @@ async function joinById(values: NodeValues, timeoutMs: number, logger: Logger): 
   return runningCluster(join, { id, data, clusterKeyFile, timeoutMs });
 }
 
-function settingsOf(values: NodeValues, options: TypedAlone, join: Joined): NodeSettings {
+function settingsOf(values: ResolvedValues, options: TypedAlone, join: Joined): NodeSettings {
   const { id, data, cluster, mtu = null } = values;
   const { servers, observers } = placesOf(values);
   const [limits, tls] = [limitsOf(values), tlsOf(values)];
@@ -155,6 +157,7 @@ function settingsOf(values: NodeValues, options: TypedAlone, join: Joined): Node
     data: resolve(data),
     cluster: join?.cluster ?? cluster,
     limits,
+    memoryLimitBytes: values.memoryLimit,
     transport,
     tls,
     allowedHosts: values.allowedHosts ?? [],
@@ -195,14 +198,12 @@ function limitsOf({
   snapshotEntries,
   snapshotSize,
   memory,
-  memoryLimit,
   noAutoCompaction,
 }: NodeValues): NodeLimits {
   return {
     ...defaultLimits,
     autoCompaction: noAutoCompaction !== true,
     ...(memory === "small" ? smallMemoryLimits : {}),
-    ...(memoryLimit !== undefined && { memoryLimitBytes: memoryLimit }),
     electionTimeoutMs: electionTimeout,
     heartbeatMs: heartbeat,
     snapshotEntries,

@@ -22,13 +22,14 @@ export async function startNodeWith(options: StartRequest, context: Context): Pr
     ownerOf: (directory) => readIdentityOrExplain({ runtime: context.runtime, directory }),
     inherit: inheritSettings,
   });
+  const limit = values.memoryLimit ?? memoryLimit();
   // With normal settings, the allocator keeps hundreds of megabytes of freed memory under load.
-  const memory = (values.memoryLimit ?? memoryLimit()) < 2 ** 30 ? "small" : values.memory;
+  const memory = limit < 2 ** 30 ? "small" : values.memory;
   context.runtime.prepareToServe(memory); // may re-execute the process, so the server code is imported afterwards
   const { runNode } = await import("./run.ts");
   const read = async (): Promise<typeof atStart> =>
     valuesOf(sourcedSettings({ ...sources, file: await configFile(options, context) }));
-  return runNode({ ...values, memory }, { ...options, configuration: { atStart, read } }, context);
+  return runNode({ ...values, memory, memoryLimit: limit }, { ...options, configuration: { atStart, read } }, context);
 }
 
 /** The parser is large, so it is loaded only if there is a configuration file. */
