@@ -1,6 +1,6 @@
 /**
- * Proves that the simulator finds bugs: plants each of the mutants in a copy of the sources, runs seeds until one fails, and
- * tells after how many.
+ * Plants each mutant in a copy of the sources, and reports how many seeds the simulator needs to find it. If no seed
+ * fails, the tests of the protocol rules run against the mutant.
  *
  *     bun run mutants [--seeds MOST] [--jobs N] [WORD...]     those whose names contain a word; all without words
  *
@@ -21,6 +21,7 @@ const usage = "bun run mutants [--seeds MOST] [--jobs N] [WORD...]";
 /** What became of a mutant. `seeds`: how many were run, the failing one included. */
 type Outcome =
   | { readonly kind: "found"; readonly seeds: number; readonly message: string; readonly replay: string }
+  | { readonly kind: "failedTest"; readonly seeds: number; readonly test: string }
   | { readonly kind: "survived"; readonly seeds: number }
   | { readonly kind: "broken"; readonly message: string };
 
@@ -44,7 +45,10 @@ async function main(): Promise<number> {
   const work = async (): Promise<void> => {
     for (let mutant = waiting.shift(); mutant !== undefined; mutant = waiting.shift()) {
       const begunAt = performance.now();
-      const outcome = await withMutant(mutant, (directory) => simulate(directory, options.seedsMax));
+      const outcome = await withMutant(mutant, async (directory) => {
+        const simulated = await simulate(directory, options.seedsMax);
+        return simulated.kind === "survived" ? testRules(directory, simulated.seeds) : simulated;
+      });
       outcomes.push(outcome);
       const seconds = ((performance.now() - begunAt) / 1000).toFixed(1).padStart(6);
       console.log(`${mutant.name.padEnd(48)}${seconds} s  ${describe(outcome)}`);
@@ -52,7 +56,7 @@ async function main(): Promise<number> {
   };
   await Promise.all(Array.from({ length: options.jobs }, work));
   console.log(summary(outcomes, performance.now() - startedAt));
-  return outcomes.every(({ kind }) => kind === "found") ? 0 : 7;
+  return outcomes.every(({ kind }) => kind === "found" || kind === "failedTest") ? 0 : 7;
 }
 
 /** What was asked for, or why it cannot be done. */
@@ -77,15 +81,30 @@ function optionsOf(args: readonly string[]): Options | string {
   }
 }
 
-/** Runs the simulator on a copy of the sources that has the bug. */
-async function simulate(directory: string, seedsMax: number): Promise<Outcome> {
-  const child = spawn(process.execPath, ["cli/bun.ts", "sim", "--seeds", `1..${seedsMax}`, "--first", "--json"], {
+async function runBun(
+  directory: string,
+  args: readonly string[],
+): Promise<[stdout: string, stderr: string, status: number | null]> {
+  const child = spawn(process.execPath, args, {
     cwd: directory,
     stdio: ["ignore", "pipe", "pipe"],
     timeout: patienceMs,
   });
   const ended = new Promise<number | null>((resolve) => child.on("close", resolve));
-  const [stdout, stderr, status] = await Promise.all([text(child.stdout), text(child.stderr), ended]);
+  return await Promise.all([text(child.stdout), text(child.stderr), ended]);
+}
+
+async function testRules(directory: string, seeds: number): Promise<Outcome> {
+  const [, stderr, status] = await runBun(directory, ["test", "--bail", `--timeout=${patienceMs}`, "test/raft/"]);
+  if (status === 0) return { kind: "survived", seeds };
+  const test = /^\(fail\) (.*)$/m.exec(stderr)?.[1];
+  return test === undefined ? { kind: "broken", message: stderr.trim() } : { kind: "failedTest", seeds, test };
+}
+
+/** Runs the simulator on a copy of the sources that has the bug. */
+async function simulate(directory: string, seedsMax: number): Promise<Outcome> {
+  const args = ["cli/bun.ts", "sim", "--seeds", `1..${seedsMax}`, "--first", "--json"];
+  const [stdout, stderr, status] = await runBun(directory, args);
   if (status !== 0 && status !== 7) return { kind: "broken", message: stderr.trim() };
   const { seeds, failures } = JSON.parse(stdout) as {
     seeds: number;
@@ -99,6 +118,8 @@ function describe(outcome: Outcome): string {
   switch (outcome.kind) {
     case "found":
       return `found after ${outcome.seeds}: ${outcome.message}`;
+    case "failedTest":
+      return `passed ${outcome.seeds} seeds, but failed the test ${outcome.test}`;
     case "survived":
       return `NOT FOUND in ${outcome.seeds} seeds`;
     default:
@@ -110,5 +131,6 @@ function summary(outcomes: readonly Outcome[], tookMs: number): string {
   const seeds = outcomes.flatMap((outcome) => (outcome.kind === "found" ? [outcome.seeds] : [])).sort((a, b) => a - b);
   const half = seeds[Math.floor((seeds.length - 1) / 2)];
   const when = half === undefined ? "" : `: half of them within ${half} seeds, the last after ${seeds.at(-1)}`;
-  return `${seeds.length} of ${outcomes.length} mutants found${when}; ${(tookMs / 1000).toFixed(0)} s`;
+  const tested = outcomes.filter(({ kind }) => kind === "failedTest").length;
+  return `${seeds.length} of ${outcomes.length} mutants found by the simulator${when}; ${tested} by tests; ${(tookMs / 1000).toFixed(0)} s`;
 }
