@@ -169,3 +169,18 @@ siteTest("settings that cannot be honoured are refused before anything is create
     expect((await site.attempt(proaAsEtcd, ...site.flags(1, [1]), ...flags.split(" "))).stderr).toContain(message);
   expect(readdirSync(site.directory)).not.toContain("m1");
 });
+
+siteTest("every member lists an alarm from its activation to its deactivation", async (site) => {
+  const members = [1, 2, 3];
+  await site.startCluster(proaAsEtcd, members);
+  const alarm = (member: number, action: string): string[] => [
+    ...["-k", "--noproxy", "*", ...as("client"), `${site.clientUrl(member)}/v3/maintenance/alarm`],
+    ...["-d", JSON.stringify({ action, alarm: "NOSPACE" })],
+  ];
+  for (const action of ["ACTIVATE", "DEACTIVATE", "ACTIVATE", "DEACTIVATE"]) {
+    // One curl process sends all requests, so they arrive before the next heartbeat.
+    const lists = members.flatMap((member) => ["--next", ...alarm(member, "GET")]);
+    const { stdout } = await site.curl(...alarm(1, action), ...lists);
+    expect(stdout.match(/NOSPACE/g)).toHaveLength(action === "ACTIVATE" ? 4 : 1);
+  }
+});

@@ -3,6 +3,7 @@ import { blocksWrites } from "../../lib/alarms.ts";
 import type { NodeService } from "../../node/mod.ts";
 import { invalidRequest } from "../../lib/errors.ts";
 import { setManualAlarm } from "../../service/cluster/manual_alarm.ts";
+import { tryToCatchUp } from "./catch_up.ts";
 import { clusterCallOf, headerOf } from "./context.ts";
 import { etcdError } from "./errors.ts";
 import { AlarmRequest, AlarmResponse, alarmTypes } from "./proto/cluster_messages.ts";
@@ -22,6 +23,7 @@ export const alarmRpc = unary(
   async ({ action, memberID, alarm }, { context }) => {
     const { node } = context.cluster;
     if (action === actions.get) {
+      await tryToCatchUp(clusterCallOf(context));
       const all = etcdAlarms(node).map(({ member, type }) => ({ memberID: member, alarm: alarmTypes.indexOf(type) }));
       return { header: headerOf(context), alarms: all.filter((one) => alarm === 0 || one.alarm === alarm) };
     }
@@ -32,6 +34,7 @@ export const alarmRpc = unary(
     }
     if (active && memberID !== 0 && !node.servers.some(({ id }) => id === memberID)) throw etcdError("memberNotFound");
     const changed = await setManualAlarm(clusterCallOf(context), { member: Number(memberID), active });
+    await tryToCatchUp(clusterCallOf(context)); // Status and /health on this node then show the change.
     return { header: headerOf(context), alarms: active || changed ? [{ memberID, alarm }] : [] };
   },
 );

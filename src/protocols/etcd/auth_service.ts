@@ -14,6 +14,7 @@ import {
   signIn,
 } from "../../service/access/users.ts";
 import type { KeyRange, Right, RulesChange } from "../../wire/mod.ts";
+import { tryToCatchUp } from "./catch_up.ts";
 import { clusterCallOf, type EtcdContext, headerOf } from "./context.ts";
 import { EtcdError, etcdError, type EtcdErrorName } from "./errors.ts";
 import { noBytes } from "./key_values.ts";
@@ -90,6 +91,7 @@ function enforcement(): readonly Rpc[] {
       return { header: headerOf(context) };
     }),
     rootCall(["AuthStatus", "status"], Nothing, AuthStatusResponse, async (_, { context }) => {
+      await tryToCatchUp(clusterCallOf(context));
       const { enabled, revision } = context.service.access.rules;
       return { header: headerOf(context), enabled, authRevision: revision };
     }),

@@ -6,6 +6,7 @@ import { crc32 } from "../../lib/checksum.ts";
 import { openBackup } from "../../service/backup/backup_stream.ts";
 import { openSnapshot } from "../../service/cluster/snapshots.ts";
 import { paddingAfter, sectorBytes } from "../../storage/padded_snapshot.ts";
+import { tryToCatchUp } from "./catch_up.ts";
 import { compactedRevision } from "./commands.ts";
 import { callOf, type EtcdContext, headerOf } from "./context.ts";
 import { EtcdError, etcdError, statusOfError } from "./errors.ts";
@@ -222,6 +223,7 @@ class SnapshotSender implements StreamReceiver<unknown> {
     if (!node.hosts(group))
       throw new EtcdError(grpcCodes.unavailable, `etcdserver: this node does not host the space ${space}`);
     // As in etcd, a snapshot is the state that this member has applied, and needs no quorum.
+    if (node.view(group).revision < this.context.store.acknowledged.revision) await tryToCatchUp(callOf(this.context));
     const snapshot = await (group === 0 ? openBackup : openSnapshot)(callOf(this.context), "stale");
     const hash = createHash("sha256");
     let sentBytes = 0;
