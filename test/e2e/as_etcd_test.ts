@@ -1,7 +1,10 @@
 /** The executable under the name etcd, used by etcdctl and curl. */
 import { expect, test } from "bun:test";
 import { mkdirSync, readdirSync, writeFileSync } from "node:fs";
+import { EtcdClient } from "../etcd/etcd_cluster.ts";
+import { opPut, put, txn } from "../etcd/kv_calls.ts";
 import { proa, proaAsEtcd, type Site, withSite } from "../helpers/etcd_site.ts";
+import { freePort } from "../helpers/free_port.ts";
 import { leftOut, missing } from "../helpers/tools.ts";
 import { until } from "../helpers/until.ts";
 
@@ -183,4 +186,17 @@ siteTest("every member lists an alarm from its activation to its deactivation", 
     const { stdout } = await site.curl(...alarm(1, action), ...lists);
     expect(stdout.match(/NOSPACE/g)).toHaveLength(action === "ACTIVATE" ? 4 : 1);
   }
+});
+
+siteTest("a write between the largest log entry and --max-request-bytes fails with etcd's error", async (site) => {
+  const port = await freePort();
+  const flags = [`--listen-client-urls=http://127.0.0.1:${port}`, `--listen-peer-urls=http://${site.host(1)}:2380`];
+  flags.push(`--listen-metrics-urls=http://${site.host(1)}:2381`, "--max-request-bytes=10485760");
+  site.start("m1", [proaAsEtcd, ...flags]);
+  await site.untilHealthy(1);
+  const client = await EtcdClient.connect(port);
+  const value = "v".repeat(9 * 1024 * 1024);
+  await expect(put(client, "k", value)).rejects.toThrow("etcdserver: request is too large");
+  await expect(txn(client, { then: [opPut("k", value)] })).rejects.toThrow("etcdserver: request is too large");
+  client.close();
 });

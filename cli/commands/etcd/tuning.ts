@@ -8,6 +8,9 @@ import { err, out } from "../../output/output.ts";
 import { choice, integer, signedInteger } from "../../parser/values.ts";
 import { type EtcdFlags, goDuration, usage } from "./flags.ts";
 
+/** Keeps one request well below the memory budget for all incoming requests. */
+const receivedBytesMax = 64 * 1024 * 1024;
+
 export function tuningOf(flags: EtcdFlags): Partial<NodeSettingValues> {
   const atMost = (name: string, max: number): number | undefined => {
     const value = flags.get(name, integer(0)) ?? 0;
@@ -22,7 +25,7 @@ export function tuningOf(flags: EtcdFlags): Partial<NodeSettingValues> {
     heartbeat: flags.get("heartbeat-interval", integer(1, 50_000)) ?? 100,
     electionTimeout: flags.get("election-timeout", integer(1, 50_000)) ?? 1000,
     snapshotEntries: atMost("snapshot-count", 1e9),
-    etcdMaxRequestBytes: atMost("max-request-bytes", commandCeilings.valueBytesMax),
+    etcdMaxRequestBytes: requestBytesOf(flags),
     etcdMaxTxnOps: atMost("max-txn-ops", 32_767),
     etcdMaxLearners: flags.get("max-learners", integer(0)) ?? 1,
     etcdQuota: quota > 0 ? quota : undefined,
@@ -32,6 +35,15 @@ export function tuningOf(flags: EtcdFlags): Partial<NodeSettingValues> {
     logLevel: flags.isOn("debug") ? "debug" : level === "panic" || level === "fatal" ? "error" : level,
     logFormat: format === "json" || format === "zap" ? "json" : undefined,
   };
+}
+
+/** The node also receives requests that are too large for a log entry, so that it can refuse them with etcd's error. */
+function requestBytesOf(flags: EtcdFlags): number | undefined {
+  const bytes = flags.get("max-request-bytes", integer(0)) ?? 0;
+  const { valueBytesMax } = commandCeilings;
+  if (bytes > valueBytesMax)
+    flags.notes.push(`--max-request-bytes is lowered from ${bytes} to the maximum of ${valueBytesMax} for writes`);
+  return bytes === 0 ? undefined : Math.min(bytes, receivedBytesMax);
 }
 
 /** Null if only clients compact. A periodic retention without a unit is in hours. */

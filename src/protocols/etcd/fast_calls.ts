@@ -10,7 +10,7 @@ import { resolveLeaseIds } from "./lease_ids.ts";
 import { varintBytes, writeMessage, writeVarint } from "./proto/binary.ts";
 import { type KeyValue, RangeResponse } from "./proto/kv_messages.ts";
 import { writeItem, writeNumber } from "./proto/stored_key_value.ts";
-import { requestOverheadBytes, fitsQuota } from "./request_size.ts";
+import { fitsQuota, fitsRequestSize } from "./request_size.ts";
 import type { FastCall, Reply } from "./rpc.ts";
 
 /** Where the first fields of a message lie, if it has only those. */
@@ -48,7 +48,7 @@ export function fastPut(): FastCall {
   return (message, call, context) => {
     const { store, settings } = context;
     const put = plainParts(message, 2);
-    if (put === null || message.length + requestOverheadBytes > settings.requestBytesMax) return false;
+    if (put === null || !fitsRequestSize(settings, message.length)) return false;
     if (!fitsQuota(context, message.length)) return false;
     try {
       store.write(

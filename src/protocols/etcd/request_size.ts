@@ -6,13 +6,16 @@ import type { PutRequest, TxnRequest } from "./proto/kv_messages.ts";
 import type { EtcdSettings } from "./settings.ts";
 
 /** etcd measures the log entry, which adds about this much to the request. */
-export const requestOverheadBytes = 24;
+const requestOverheadBytes = 24;
 /** The tag and length of a field, approximately. */
 const fieldOverheadBytes = 3;
 
-export function checkRequestSize({ requestBytesMax }: EtcdSettings, request: object): void {
-  if (requestOverheadBytes + sizeOf(request) > Math.min(requestBytesMax, commandCeilings.valueBytesMax))
-    throw etcdError("requestTooLarge");
+export function fitsRequestSize({ requestBytesMax }: EtcdSettings, bytes: number): boolean {
+  return requestOverheadBytes + bytes <= Math.min(requestBytesMax, commandCeilings.valueBytesMax);
+}
+
+export function checkRequestSize(settings: EtcdSettings, request: object): void {
+  if (!fitsRequestSize(settings, sizeOf(request))) throw etcdError("requestTooLarge");
 }
 
 /** As in etcd, the node that receives a request checks the quota against its own copy of the store. */
