@@ -16,8 +16,9 @@ import {
   StatusRequest,
   StatusResponse,
 } from "../../src/protocols/etcd/proto/cluster_messages.ts";
-import { type EtcdClient, onEtcd } from "./etcd_cluster.ts";
-import { put } from "./kv_calls.ts";
+import { type EtcdClient, onEtcd, withEtcd } from "./etcd_cluster.ts";
+import { put, range } from "./kv_calls.ts";
+import { post } from "./more_calls.ts";
 
 const list = (client: EtcdClient) =>
   client.call("etcdserverpb.Cluster/MemberList", [MemberListRequest, MemberListResponse], {});
@@ -81,4 +82,24 @@ test("a learner has no name before it is started, and can be removed once", () =
       client.call("etcdserverpb.Cluster/MemberRemove", [MemberRemoveRequest, MemberRemoveResponse], { ID });
     expect((await remove()).members).toHaveLength(1);
     await expect(remove()).rejects.toThrow("etcdserver: member not found");
+  }));
+
+test("a compaction does not change the hash response for its revision on any node", () =>
+  withEtcd(3, async (client, { clients }) => {
+    const hashOf = async (node: EtcdClient, revision: number) => {
+      await range(node, "a");
+      const types = [HashKVRequest, HashKVResponse] as const;
+      const { hash, compact_revision } = await node.call("etcdserverpb.Maintenance/HashKV", types, { revision });
+      return { hash, compact_revision };
+    };
+    let previous = -1;
+    for (const value of ["1", "2", "3"]) {
+      const { revision } = await put(client, "a", value);
+      const before = await hashOf(client, revision);
+      expect(before.compact_revision).toBe(previous);
+      await post(client, "kv/compaction", { revision });
+      for (const node of clients) expect(await hashOf(node, revision)).toEqual(before);
+      expect(await hashOf(client, 0)).toEqual({ ...before, compact_revision: revision });
+      previous = revision;
+    }
   }));

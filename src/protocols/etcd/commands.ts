@@ -47,12 +47,12 @@ export async function newestRevision(store: StoreAccess, consistency?: Consisten
 
 /** Below it nothing can be read. */
 export async function compactedRevision(store: StoreAccess, consistency: Consistency): Promise<number> {
-  const answer = await store.read(
-    (writer) => writeHistory(writer, { key: anyKey, below: null, limit: 1 }),
-    1,
-    consistency,
-  );
-  return readHistoryAnswer(answer).compactedRevision;
+  return readHistoryAnswer(await store.read(writeCompactionQuery, 1, consistency)).compactedRevision;
+}
+
+/** Every response to a history query includes the compacted revision. */
+export function writeCompactionQuery(writer: ByteWriter): void {
+  writeHistory(writer, { key: anyKey, below: null, limit: 1 });
 }
 
 export interface BranchOutcome {

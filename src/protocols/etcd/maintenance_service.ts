@@ -8,6 +8,7 @@ import { openSnapshot } from "../../service/cluster/snapshots.ts";
 import { paddingAfter, sectorBytes } from "../../storage/padded_snapshot.ts";
 import { tryToCatchUp } from "./catch_up.ts";
 import { compactedRevision } from "./commands.ts";
+import type { Compactions } from "./compactions.ts";
 import { callOf, type EtcdContext, headerOf } from "./context.ts";
 import { EtcdError, etcdError, statusOfError } from "./errors.ts";
 import {
@@ -46,7 +47,7 @@ const sizeMin = 4096;
 /** While the client has so much unread, the snapshot waits. Bytes. */
 const unreadBytesMax = 1024 * 1024;
 
-export function maintenanceService(): readonly Rpc[] {
+export function maintenanceService(compactions: Compactions): readonly Rpc[] {
   return [
     unary(
       ["/etcdserverpb.Maintenance/Status", "/v3/maintenance/status"],
@@ -70,7 +71,7 @@ export function maintenanceService(): readonly Rpc[] {
       HashRequest,
       HashResponse,
       async (_, { context }) => {
-        const { revision, ...found } = await hashAt(context, 0);
+        const { revision, ...found } = await hashAt(context, compactions, 0);
         return { header: headerOf(context, revision), hash: found.hash };
       },
     ),
@@ -79,7 +80,7 @@ export function maintenanceService(): readonly Rpc[] {
       HashKVRequest,
       HashKVResponse,
       async (request, { context }) => {
-        const { revision, ...found } = await hashAt(context, request.revision);
+        const { revision, ...found } = await hashAt(context, compactions, request.revision);
         return { header: headerOf(context, revision), ...found };
       },
     ),
@@ -158,6 +159,7 @@ async function moveLeader(context: EtcdContext, target: number): Promise<void> {
 /** A digest of all keys as they are at a revision on this node: the same on every node. */
 async function hashAt(
   context: EtcdContext,
+  compactions: Compactions,
   asked: number,
 ): Promise<{
   readonly revision: number;
@@ -183,7 +185,9 @@ async function hashAt(
       hash = crc32(state.value, crc32(writer.peek(), hash));
     }
   }
-  return { revision, hash, hash_revision: at, compact_revision: await compactedRevision(store, "stale") };
+  // etcd keeps the response that it computed during a compaction, and reports -1 before the first compaction.
+  const compacted = compactions.before(context.service.group, asked) ?? (await compactedRevision(store, "stale"));
+  return { revision, hash, hash_revision: at, compact_revision: compacted > 1 ? compacted : -1 };
 }
 
 /** Sends the store as the file that `proa snapshot restore` takes, in the form in which tools of etcd keep one. */

@@ -14,6 +14,7 @@ import { scraper } from "../../service/metrics/scrape.ts";
 import { authService } from "./auth_service.ts";
 import { Clients } from "./clients.ts";
 import { clusterService } from "./cluster_service.ts";
+import { Compactions } from "./compactions.ts";
 import { counted } from "./counted.ts";
 import { electionService } from "./election_service.ts";
 import { FeatureLevel } from "./feature_level.ts";
@@ -97,7 +98,8 @@ export async function startEtcdServer(options: EtcdServerOptions): Promise<EtcdS
   const members = new Members(service, { address: options.address, scheme: tls === null ? "http" : "https", settings });
   const { contextOf } = new Clients(service, { settings, level: new FeatureLevel(service) }, options.space);
   const traffic = new Traffic();
-  const rpcs = rpcsOf(members, traffic)
+  const compactions = new Compactions(service.node);
+  const rpcs = rpcsOf(members, traffic, compactions)
     .map((rpc) => intercepted(rpc, members))
     .map((rpc) => counted(rpc, service.requests, traffic));
   const receive = (request: ServerRequest): Promise<Uint8Array> =>
@@ -128,11 +130,13 @@ export async function startEtcdServer(options: EtcdServerOptions): Promise<EtcdS
   }
   const upkeep = new MemberUpkeep(service, members, settings);
   peers.start();
+  compactions.start();
   return {
     port: first.port,
     async stop() {
       upkeep.stop();
       peers.stop();
+      compactions.stop();
       await close();
     },
   };
@@ -187,14 +191,14 @@ function serve(
   });
 }
 
-function rpcsOf(members: Members, traffic: Traffic): readonly Rpc[] {
+function rpcsOf(members: Members, traffic: Traffic, compactions: Compactions): readonly Rpc[] {
   return [
     ...authService(),
     ...kvService(),
     ...watchService(traffic),
     ...leaseService(),
     ...clusterService(members),
-    ...maintenanceService(),
+    ...maintenanceService(compactions),
     ...lockService(),
     ...electionService(),
     ...healthService(),

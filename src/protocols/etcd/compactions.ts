@@ -1,0 +1,50 @@
+/** Remembers which compaction preceded the latest compaction of each space. As in etcd, a restart forgets this. */
+import { ByteReader } from "../../lib/byte_reader.ts";
+import type { NodeService } from "../../node/mod.ts";
+import { readHistoryAnswer } from "../../wire/mod.ts";
+import { writeCompactionQuery, written } from "./commands.ts";
+
+interface Tracked {
+  readonly stop: () => void;
+  latest?: { readonly revision: number; readonly previous: number };
+}
+
+export class Compactions {
+  private readonly groups = new Map<number, Tracked>();
+  private stopListening: (() => void) | null = null;
+
+  constructor(private readonly node: NodeService) {}
+
+  start(): void {
+    const { node } = this;
+    for (const group of [0, ...node.spaces.list.map(({ id }) => id)]) this.follow(group);
+    this.stopListening = node.onChange((group) => this.follow(group));
+  }
+
+  stop(): void {
+    this.stopListening?.();
+    for (const { stop } of this.groups.values()) stop();
+  }
+
+  /** The compacted revision before the compaction at `revision`. Null unless that is the latest compaction. */
+  before(group: number, revision: number): number | null {
+    const latest = this.groups.get(group)?.latest;
+    return latest?.revision === revision ? latest.previous : null;
+  }
+
+  private follow(group: number): void {
+    const { node, groups } = this;
+    if (!node.hosts(group)) groups.delete(group);
+    else if (!groups.has(group))
+      groups.set(group, { stop: node.beforeCompaction(group, (revision) => this.record(group, revision)) });
+  }
+
+  private record(group: number, revision: number): void {
+    this.node.read(group, { queries: written(writeCompactionQuery), count: 1, consistency: "stale" }, (outcome) => {
+      const tracked = this.groups.get(group);
+      if (tracked === undefined || outcome.kind !== "answered") return;
+      const previous = readHistoryAnswer(new ByteReader(outcome.answers)).compactedRevision;
+      if (previous < revision) tracked.latest = { revision, previous };
+    });
+  }
+}
