@@ -4,8 +4,9 @@ import { CorruptError, ProaError } from "../../lib/errors.ts";
 import { aliasedIdMin, type KeyState, leaseError, readGetAnswer, writeGet, writePut } from "../../wire/mod.ts";
 import { written } from "./commands.ts";
 import { type EtcdContext, headerOf } from "./context.ts";
-import { statusOfError, statusOfFailure } from "./errors.ts";
+import { etcdError, statusOfError, statusOfFailure } from "./errors.ts";
 import { keyValueOf, noBytes } from "./key_values.ts";
+import { reportsLeaderChange } from "./leader_change.ts";
 import { resolveLeaseIds } from "./lease_ids.ts";
 import { varintBytes, writeMessage, writeVarint } from "./proto/binary.ts";
 import { type KeyValue, RangeResponse } from "./proto/kv_messages.ts";
@@ -79,7 +80,7 @@ function withoutSerializable(message: Uint8Array): Uint8Array {
 export function fastRange(): FastCall {
   const header = headerWriter();
   return (message, call, context) => {
-    const { store } = context;
+    const { store, term } = context;
     // A key may end like that, too: then only the whole message is one.
     const whole = plainParts(message, 1);
     const get = whole ?? plainParts(withoutSerializable(message), 1);
@@ -91,6 +92,7 @@ export function fastRange(): FastCall {
         whole === null ? "stale" : "linearizable",
         (answer) => {
           if (answer instanceof ProaError) return fail(call, context, answer);
+          if (whole !== null && reportsLeaderChange(call, context, term)) return call.end(etcdError("leaderChanged"));
           const { revision, state } = readGetAnswer(answer);
           if (state !== null && state.lease >= aliasedIdMin)
             return respondWithAlias(

@@ -30,32 +30,17 @@ import {
   TxnResponse,
 } from "./proto/kv_messages.ts";
 import { RangeReader, readRange } from "./ranges.ts";
-import { type Rpc, unary } from "./rpc.ts";
+import { type Rpc, type RpcCall, unary } from "./rpc.ts";
 import type { StoreAccess } from "./store_access.ts";
 import { streamRange } from "./streamed_range.ts";
 import { runTxn } from "./txn.ts";
+import { reportsLeaderChange } from "./leader_change.ts";
 import { keyValuesIn, resolveLeaseIds } from "./lease_ids.ts";
 import { checkRequestSize, checkQuota } from "./request_size.ts";
 import { ensureRoot } from "./permission.ts";
 
 export function kvService(): readonly Rpc[] {
-  const range = unary(
-    ["/etcdserverpb.KV/Range", "/v3/kv/range"],
-    RangeRequest,
-    RangeResponse,
-    async (received, { context, respondFrom }) => {
-      // Outside of transactions, a negative revision means the current revision.
-      const request = { ...received, revision: Math.max(0, received.revision) };
-      const source = respondFrom === undefined ? null : await streamRange(context, request);
-      if (source !== null) {
-        respondFrom?.(source);
-        return {};
-      }
-      const { revision, ...found } = await readRange(context.store, request);
-      await resolveLeaseIds(context, found.kvs);
-      return { header: headerOf(context, revision), ...found };
-    },
-  );
+  const range = unary(["/etcdserverpb.KV/Range", "/v3/kv/range"], RangeRequest, RangeResponse, answerRange);
   const put = unary(["/etcdserverpb.KV/Put", "/v3/kv/put"], PutRequest, PutResponse, async (request, { context }) => {
     checkRequestSize(context.settings, request);
     checkQuota(context, request);
@@ -86,6 +71,26 @@ export function kvService(): readonly Rpc[] {
     async (request, { context }) => ({ header: headerOf(context, await compact(context, request.revision)) }),
   );
   return [{ ...range, fast: fastRange() }, { ...put, fast: fastPut() }, remove, txn, compaction];
+}
+
+async function answerRange(received: RangeRequest, call: RpcCall): Promise<Partial<RangeResponse>> {
+  const { context, respondFrom } = call;
+  const { term } = context;
+  // Outside of transactions, a negative revision means the current revision.
+  const request = { ...received, revision: Math.max(0, received.revision) };
+  const source = respondFrom === undefined ? null : await streamRange(context, request);
+  const result = source ?? (await readRange(context.store, request));
+  if (!request.serializable && reportsLeaderChange(call, context, term)) {
+    source?.close();
+    throw etcdError("leaderChanged");
+  }
+  if ("writeNext" in result) {
+    respondFrom?.(result);
+    return {};
+  }
+  const { revision, ...found } = result;
+  await resolveLeaseIds(context, found.kvs);
+  return { header: headerOf(context, revision), ...found };
 }
 
 interface PutOutcome {
