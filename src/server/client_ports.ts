@@ -10,7 +10,7 @@ import { containInternalErrors } from "../net/http/failure_boundary.ts";
 import type { Node } from "../node/mod.ts";
 import { machineOf } from "../runtime/machine.ts";
 import { systemClock } from "../runtime/system_clock.ts";
-import { defaultServiceLimits } from "../service/limits.ts";
+import { serviceLimitsFor } from "../service/limits.ts";
 import { snapshotsDirectory } from "../storage/mod.ts";
 import { etcdAddressOf } from "./addresses.ts";
 import { compactionTask } from "./auto_compaction.ts";
@@ -51,12 +51,11 @@ export async function openClientPorts(
     runtime,
     clock: systemClock,
     logger,
-    limits: defaultServiceLimits,
+    limits: serviceLimitsFor(settings.memoryLimitBytes),
     hostname,
     port,
     allowedHosts: settings.allowedHosts ?? [],
     spareDescriptors: spareDescriptors(),
-    memoryLimitBytes: settings.memoryLimitBytes,
     breakable,
     audit,
     demo: breakable?.demo ?? null,
@@ -85,7 +84,6 @@ export async function openClientPorts(
       ...(settings.etcdSpace !== undefined && { space: settings.etcdSpace }),
       allowedHosts: settings.allowedHosts ?? [],
       connectionLimit: service.connectionLimit,
-      memoryLimitBytes: settings.memoryLimitBytes,
     });
     running.defer(() => server.stop());
     const scheme = secure === null ? "http" : "https";

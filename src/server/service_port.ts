@@ -56,8 +56,6 @@ export interface ServiceOptions {
   readonly allowedHosts?: readonly string[];
   /** How many more files and connections this process can open; without it clients are not counted. */
   readonly spareDescriptors?: number;
-  /** Scales the budget for unsent responses. */
-  readonly memoryLimitBytes?: number;
   /** For a node whose links can be broken: what takes the orders, and what its requests to other nodes go through. */
   readonly breakable?: { readonly orders: FaultOrders; readonly links: PeerLinks } | null;
   /** What browsers get at `/`; null where that is nothing. */
@@ -161,7 +159,8 @@ export async function createService(options: ServiceOptions): Promise<Service> {
     servers: () => node.servers,
   });
   const counters = newRpcCounters();
-  const { spareDescriptors = Infinity, memoryLimitBytes = Infinity } = options;
+  const { spareDescriptors = Infinity } = options;
+  const { memoryLimitBytes } = options.limits;
   const connectionLimit = newConnectionLimit({ node, clock, logger, access, spareDescriptors, memoryLimitBytes });
   const server = options.runtime.serve({
     hostname: options.hostname,

@@ -1,6 +1,8 @@
 /** Every limit of the service port, with its unit and its reason. */
 
 export interface ServiceLimits {
+  /** The memory that the process must stay under. */
+  readonly memoryLimitBytes: number;
   /** How long a request waits for a leader and a quorum unless it says otherwise: a few elections. Milliseconds. */
   readonly timeoutMsDefault: number;
   /** The longest wait that a request may ask for, so that no client parks requests here. Milliseconds. */
@@ -13,6 +15,8 @@ export interface ServiceLimits {
   readonly batchBytesMax: number;
   /** The keys and values in the response to a batch, as JSON. Bytes. */
   readonly batchResponseBytesMax: number;
+  /** The keys and values in an etcd response that is assembled in memory. Bytes. */
+  readonly rangeResponseBytesMax: number;
   /** Request bodies that are being received, together: what slow or many uploads can hold in memory. Bytes. */
   readonly receivingBytesMax: number;
   /** The largest WebSocket message: a batch must fit into one log entry. Bytes. */
@@ -42,12 +46,14 @@ export interface ServiceLimits {
 }
 
 export const defaultServiceLimits: ServiceLimits = {
+  memoryLimitBytes: Infinity,
   timeoutMsDefault: 5000,
   timeoutMsMax: 60_000,
   valueBytesMax: 1024 * 1024,
   jsonBytesMax: 64 * 1024,
   batchBytesMax: 6 * 1024 * 1024,
   batchResponseBytesMax: 32 * 1024 * 1024,
+  rangeResponseBytesMax: 512 * 1024 * 1024,
   receivingBytesMax: 256 * 1024 * 1024,
   messageBytesMax: 4 * 1024 * 1024,
   queriesMax: 1024,
@@ -62,6 +68,17 @@ export const defaultServiceLimits: ServiceLimits = {
   hopsMax: 2,
   retryMs: 100,
 };
+
+/** The default limits, lowered to fit a memory limit. Building a response takes several times its size. */
+export function serviceLimitsFor(memoryLimitBytes: number): ServiceLimits {
+  const { rangeResponseBytesMax, receivingBytesMax } = defaultServiceLimits;
+  return {
+    ...defaultServiceLimits,
+    memoryLimitBytes,
+    rangeResponseBytesMax: Math.min(rangeResponseBytesMax, memoryLimitBytes / 32),
+    receivingBytesMax: Math.min(receivingBytesMax, memoryLimitBytes / 8),
+  };
+}
 
 /**
  * How long the node itself waits for a result when a client waits `timeoutMs`: a tenth less, at most 250 ms, so that the answer

@@ -1,6 +1,6 @@
 /** etcd's JSON gateway: the gRPC calls as HTTP requests, such as `POST /v3/kv/range`. */
 import type { Caller } from "../../service/access/caller.ts";
-import { defaultServiceLimits } from "../../service/limits.ts";
+import type { ServiceContext } from "../../service/context.ts";
 import { reportInternalError } from "../../net/http/failure_boundary.ts";
 import { BadRequest } from "../../net/http/head.ts";
 import { ServerResponse } from "../../net/http/response.ts";
@@ -35,14 +35,17 @@ export type ReceiveBody = (request: ServerRequest) => Promise<Uint8Array>;
 
 export class JsonGateway {
   private readonly rpcs = new Map<string, Rpc>();
-  private readonly budget = { bytesLeft: defaultServiceLimits.receivingBytesMax };
+  private readonly budget: { bytesLeft: number };
+  private readonly clock: Clock;
 
   constructor(
     rpcs: readonly Rpc[],
     private readonly receive: ReceiveBody,
     private readonly contextOf: ContextOf,
-    private readonly clock: Clock,
+    { clock, limits }: ServiceContext,
   ) {
+    this.clock = clock;
+    this.budget = { bytesLeft: limits.receivingBytesMax };
     for (const rpc of rpcs) for (const path of rpc.http) this.rpcs.set(path, rpc);
   }
 

@@ -10,8 +10,6 @@ import { sortOrders, sortTargets } from "./proto/kv_messages.ts";
 import { grpcCodes } from "../../net/http2/mod.ts";
 import type { StoreAccess } from "./store_access.ts";
 
-/** The most that one answer may hold: all of it is in memory until the client has read it. Bytes. */
-const answerBytesMax = 512 * 1024 * 1024;
 /** The revisions and framing of one key in a response, approximately. */
 const keyOverheadBytes = 32;
 /** How many values are asked for at once when the keys are known. */
@@ -131,14 +129,12 @@ export class RangeReader {
     { limit, keysOnly }: { readonly limit: number | null; readonly keysOnly: boolean },
   ): Promise<{ readonly kvs: readonly KeyValue[]; readonly more: boolean }> {
     const kvs: KeyValue[] = [];
-    let bytes = 0;
+    const budget = new ResponseBudget(this.store);
     let hasMore = false;
     for await (const { items, more } of this.pages(range, { limit, keysOnly })) {
-      for (const { key, state } of items) {
-        kvs.push(keyValueOf(key, state, { keysOnly }));
-        bytes += key.length + state.value.length;
-      }
-      if (bytes > answerBytesMax) throw tooLarge(answerBytesMax);
+      const page = items.map(({ key, state }) => keyValueOf(key, state, { keysOnly }));
+      budget.spend(page);
+      for (const kv of page) kvs.push(kv);
       hasMore = more;
     }
     return { kvs, more: hasMore };
@@ -176,7 +172,7 @@ export class RangeReader {
   /** The same keys with their values. */
   async withValues(kvs: readonly KeyValue[]): Promise<readonly KeyValue[]> {
     const found: KeyValue[] = [];
-    const budget = new ResponseBudget();
+    const budget = new ResponseBudget(this.store);
     for (let begin = 0; begin < kvs.length; begin += valuesAtOnce) {
       const keys = kvs.slice(begin, begin + valuesAtOnce);
       const answers = await this.ask((writer) => {
@@ -217,9 +213,12 @@ export class RangeReader {
 export class ResponseBudget {
   private bytes = 0;
 
+  constructor(private readonly store: StoreAccess) {}
+
   spend(kvs: readonly KeyValue[]): void {
     for (const { key, value } of kvs) this.bytes += keyOverheadBytes + key.length + value.length;
-    if (this.bytes > answerBytesMax) throw tooLarge(answerBytesMax);
+    const { responseBytesMax } = this.store;
+    if (this.bytes > responseBytesMax) throw tooLarge(responseBytesMax);
   }
 }
 

@@ -74,8 +74,6 @@ export interface EtcdServerOptions extends EtcdListener {
   readonly settings?: EtcdOptions | undefined;
   /** Further listeners, besides the one that these options describe. */
   readonly others?: readonly EtcdListener[];
-  /** Reported as the quota if there is none. Bytes. */
-  readonly memoryLimitBytes?: number;
   /** Where clients reach this port, as `host:port`. */
   readonly address: string;
   readonly allowedHosts: readonly string[];
@@ -90,7 +88,7 @@ export interface EtcdServer {
 
 /** Listens. Throws a {@link ProaError} with PORT_BUSY when the port is taken. */
 export async function startEtcdServer(options: EtcdServerOptions): Promise<EtcdServer> {
-  const { service, tls = null, others = [], memoryLimitBytes = null } = options;
+  const { service, tls = null, others = [] } = options;
   const { clock } = service;
   const settings = etcdSettings(options.settings);
   const messageBytesMax = messageBytesMaxOf(settings);
@@ -110,10 +108,11 @@ export async function startEtcdServer(options: EtcdServerOptions): Promise<EtcdS
       deadline: clock.now() + service.limits.timeoutMsDefault,
     });
   const peers = new PeerSamples(service);
-  const metrics = etcdMetrics(traffic, peers, settings.quotaBytes > 0 ? settings.quotaBytes : memoryLimitBytes);
+  const quotaBytes = settings.quotaBytes > 0 ? settings.quotaBytes : service.limits.memoryLimitBytes;
+  const metrics = etcdMetrics(traffic, peers, Number.isFinite(quotaBytes) ? quotaBytes : null);
   const api = {
     methods: new Map(rpcs.map((rpc) => [rpc.path, grpcMethodOf(rpc, contextOf)])),
-    gateway: settings.hasGateway ? new JsonGateway(rpcs, receive, contextOf, clock) : null,
+    gateway: settings.hasGateway ? new JsonGateway(rpcs, receive, contextOf, service) : null,
     plain: new PlainPaths(service, contextOf, scraper(metrics, settings.hasPublicMetrics ? "nothing" : "user")),
     traffic,
     messageBytesMax,

@@ -29,6 +29,11 @@ export class StoreAccess {
     this.writes = new Coalescer(service, this.template("write", "linearizable"));
   }
 
+  /** The size limit of a response that is assembled in memory. */
+  get responseBytesMax(): number {
+    return this.service.limits.rangeResponseBytesMax;
+  }
+
   /** Runs the command that `append` writes. Throws what `append` throws. */
   write(append: Append, done: Done<CommandResult>): void {
     this.writes.submit(append, (outcome) => {

@@ -170,7 +170,7 @@ function assemble({ succeeded, parts }: Decision, responses: readonly ResponseOp
 
 async function readAll(store: StoreAccess, operations: readonly RequestOp[], revision: number): Promise<ResponseOp[]> {
   const responses: ResponseOp[] = [];
-  const budget = new ResponseBudget();
+  const budget = new ResponseBudget(store);
   for (const { request_range: range } of operations) {
     if (range === null) continue;
     const { kvs, more, count } = await readRange(store, { ...range, revision: range.revision || revision });
@@ -205,7 +205,7 @@ async function look(store: StoreAccess, request: TxnRequest, seesPrevious: boole
   }
   const revision = first ?? (await newestRevision(store, consistency));
   const found = new Map<Compare, readonly KeyValue[]>();
-  const budget = new ResponseBudget();
+  const budget = new ResponseBudget(store);
   for (const compare of ranges) {
     const reader = new RangeReader(store, consistency, revision);
     const range = rangeOf(compare.key, compare.range_end);

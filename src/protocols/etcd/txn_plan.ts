@@ -22,7 +22,6 @@ export class TxnPlan {
   /** How many operations of the store it takes. */
   count = 0;
   private readonly branch = new ByteWriter();
-  private readonly budget = new ResponseBudget();
   /** What ranges at older revisions hold, which no transaction changes. */
   private readonly past = new Map<RangeRequest, FoundRange>();
 
@@ -40,10 +39,11 @@ export class TxnPlan {
 
   /** Reads the ranges that are wanted as they were. Throws where that revision cannot be read. */
   async readPast(store: StoreAccess): Promise<void> {
+    const budget = new ResponseBudget(store);
     for (const { request_range: range } of this.operations) {
       if (range === null || range.revision === 0) continue;
       const found = await readRange(store, range);
-      this.budget.spend(found.kvs);
+      budget.spend(found.kvs);
       this.past.set(range, found);
     }
   }
@@ -58,14 +58,16 @@ export class TxnPlan {
     });
     const results = result.operations.values();
     const responses: ResponseOp[] = [];
+    const budget = new ResponseBudget(store);
     for (const [place, operation] of this.operations.entries()) {
       const { request_range: range, request_put: put, request_delete_range: remove } = operation;
       const wanted = this.queriedRange(operation);
       const keys = wanted === null ? [] : await this.keysOf(results.next().value, wanted, { store, result, place });
-      this.budget.spend(keys);
+      budget.spend(keys);
       if (range !== null) {
         const past = this.past.get(range);
         const { kvs, more } = past ?? choose(keys, range);
+        budget.spend(past?.kvs ?? []);
         const count = past?.count ?? keys.length;
         responses.push({
           response_range: {

@@ -46,6 +46,7 @@ import { LeaderConnections } from "./leader_connections.ts";
 import { PageReports } from "./page_reports.ts";
 import { type ForwardedRequest, type ForwardTarget, misdirected, PeerHttp, type PeerResponse } from "./peer_http.ts";
 import type { PeerLinks } from "./peer_links.ts";
+import { ReadThrottle } from "./read_throttle.ts";
 import { OutOfServiceError } from "../alarms.ts";
 
 export interface RouterOptions {
@@ -94,6 +95,7 @@ export class Router {
   private readonly deadlines: Deadlines<Pending>;
   private readonly stopListening: () => void;
   private readonly pages: PageReports;
+  private readonly throttle: ReadThrottle;
   /** What hosts last reported about the groups that this node does not host. */
   private readonly remoteViews = new Map<GroupId, RemoteView>();
   /** In order of arrival. */
@@ -111,6 +113,7 @@ export class Router {
     this.http = new PeerHttp(options);
     this.connections = new LeaderConnections(options);
     this.pages = new PageReports(options, this.connections);
+    this.throttle = new ReadThrottle(options.clock, options.limits.memoryLimitBytes);
     this.deadlines = new Deadlines(options.clock, (pending) => this.onExpired(pending));
     this.stopListening = options.node.onChange((group) => {
       this.pages.follow(group);
@@ -270,6 +273,8 @@ export class Router {
   private onRead(pending: Pending, outcome: ReadOutcome): void {
     if (pending.phase !== "local") return; // timed out
     if (outcome.kind !== "answered") this.onRefused(pending, outcome);
+    else if (!this.throttle.admits(outcome.answers.length))
+      this.hold(pending, { kind: "refused", reason: "overloaded" });
     else this.end(pending, { kind: "done", body: outcome.answers, appliedIndex: outcome.appliedIndex });
   }
 

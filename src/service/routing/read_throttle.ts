@@ -1,0 +1,35 @@
+/** Slows down large reads while the process is close to its memory limit, so that earlier responses can be freed. */
+import process from "node:process";
+import type { Clock } from "../../node/mod.ts";
+
+/** Results up to this size, which includes any value of the default maximum size, are never delayed. */
+const smallBytesMax = 2 * 1024 * 1024;
+/** A result is copied, encoded as JSON and buffered before any of those copies is collected. */
+const copiesMax = 8;
+/** Room for one response that grows further, because JSON escapes its control characters. */
+const marginBytes = 160 * 1024 * 1024;
+/** One large read proceeds in each such interval, even if the memory stays in use. */
+const intervalMs = 1000;
+
+export class ReadThrottle {
+  private admittedAt = -Infinity;
+  /** For the results of this turn, whose copies do not count as resident memory yet. */
+  private reservedBytes = 0;
+
+  constructor(
+    private readonly clock: Clock,
+    private readonly memoryLimitBytes: number,
+  ) {}
+
+  admits(resultBytes: number): boolean {
+    if (resultBytes <= smallBytesMax) return true;
+    const now = this.clock.now();
+    const neededBytes = this.reservedBytes + copiesMax * resultBytes;
+    const fits = process.memoryUsage.rss() + neededBytes + marginBytes <= this.memoryLimitBytes;
+    if (!fits && now - this.admittedAt < intervalMs) return false;
+    if (this.reservedBytes === 0) this.clock.defer(() => (this.reservedBytes = 0));
+    this.reservedBytes = neededBytes;
+    this.admittedAt = now;
+    return true;
+  }
+}
