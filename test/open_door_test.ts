@@ -33,6 +33,7 @@ for (const [host, hasKey, warns] of [
           data: join(directory, "n1"),
           cluster: "door",
           limits: defaultLimits,
+          memoryLimitBytes: Infinity,
           transport: { kind: "udp", mtu: null, clusterKeyFile: hasKey ? keyFile : null },
           version: "0",
         },

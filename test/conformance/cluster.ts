@@ -117,7 +117,8 @@ export class ConformanceCluster {
         data: path("data"),
         cluster: "test",
         version: "0.0.0",
-        limits: defaultLimits,
+        limits: { ...defaultLimits, electionTimeoutMs: 1000 }, // no elections on a busy machine
+        memoryLimitBytes: Infinity,
         transport: { kind: "tcp", mtu: null, clusterKeyFile: null },
         tls:
           material === undefined

@@ -37,6 +37,7 @@ test("alarms, the authentication status and snapshots are available without a qu
   withEtcd(3, async (client, { cluster }) => {
     for (const { id } of cluster.nodes) cluster.isolate(id);
     await until(() => cluster.nodes.every(({ node }) => node.view(0).leader === null));
-    for (const path of ["maintenance/alarm", "auth/status"]) expect(await post(client, path)).toHaveProperty("header");
+    for (const path of ["maintenance/alarm", "auth/status"])
+      expect(Object.keys(await post(client, path))).toContain("header");
     expect(await snapshotOf(client)).not.toBe("");
   }));
