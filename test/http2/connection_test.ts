@@ -51,6 +51,23 @@ test("an answer waits for the windows of its stream and of its connection", asyn
   expect(handler.seen).toEqual(["1: 0!"]);
 });
 
+test("consecutive small writes of a stream share a frame, within the frame size and the window", async () => {
+  const { socket, handler } = await connected();
+  socket.send("settings", 0, 0, new Uint8Array([0, 4, ...u32(20_000)]));
+  socket.request(1);
+  socket.request(3);
+  await socket.sent();
+  const write = (index: number, bytes: number) => handler.streams[index]?.tryWrite(new Uint8Array(bytes));
+  expect([write(0, 100), write(0, 200), write(1, 5), write(0, 300)]).toEqual([true, true, true, true]);
+  expect(await socket.sent()).toEqual(["data 1 300", "data 3 5", "data 1 300"]);
+  expect([write(0, 9000), write(0, 9000), write(0, 9000)]).toEqual([true, true, false]);
+  expect(await socket.sent()).toEqual(["data 1 9000", "data 1 9000"]);
+  handler.streams[0]?.write(new Uint8Array(9000));
+  socket.send("settings", 0, 0, new Uint8Array([0, 4, ...u32(20_001)]));
+  expect(write(0, 1)).toBe(false); // it must not overtake the queued data
+  expect(await socket.sent()).toEqual(["data 1 1400", "settings 0 0", "data 1 1"]);
+});
+
 test("a client that sends more than a window is granted more as it is read", async () => {
   const { socket, handler } = await connected();
   socket.request(1, false);

@@ -8,7 +8,9 @@ import { checkFrame, readSettings, unpadded } from "./frame_checks.ts";
 import {
   errorCodes,
   type Frame,
+  frameBytesMax,
   frameFlags,
+  frameHeaderBytes,
   FrameReader,
   frameTypes,
   Http2Error,
@@ -76,6 +78,8 @@ export class Http2Connection implements SwitchedProtocol, StreamPort {
   /** SETTINGS frames that have not been applied yet, and whether one of them sets the table size. */
   private owedAcks = 0;
   private hasNewTableSize = false;
+  /** The position of the newest DATA frame in {@link output}. Stream 0 means that there is none. */
+  private readonly lastData = { stream: 0, start: 0, end: 0 };
   /** Whether a flush is scheduled as a microtask, and by a timer. */
   private flushes = false;
   private flushesLater = false;
@@ -167,6 +171,21 @@ export class Http2Connection implements SwitchedProtocol, StreamPort {
     return true;
   }
 
+  /** Extends the preceding frame if it belongs to the same stream, because clients pay for each frame. */
+  appendData(stream: number, bytes: Uint8Array): void {
+    const { output, lastData } = this;
+    const length = lastData.end - lastData.start - frameHeaderBytes + bytes.length;
+    if (lastData.stream === stream && lastData.end === output.length && length <= frameBytesMax)
+      output.patchU32(lastData.start, length * 256 + frameTypes.data);
+    else {
+      lastData.stream = stream;
+      lastData.start = output.length;
+      writeFrameHeader(output, { type: frameTypes.data, flags: 0, stream, length: bytes.length });
+    }
+    output.bytes(bytes);
+    lastData.end = output.length;
+  }
+
   written(): void {
     this.socket.setQueuedBytes?.(this.heldBytes);
     if (this.output.length > gatheredBytesMax) return this.flush();
@@ -216,6 +235,7 @@ export class Http2Connection implements SwitchedProtocol, StreamPort {
       this.socket.destroy();
     }
     this.output.reset();
+    this.lastData.stream = 0;
   };
 
   private maybeEnd(): void {

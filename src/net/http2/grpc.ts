@@ -185,7 +185,8 @@ class Call implements GrpcCall {
   send(write: WriteMessage): void {
     if (this.isOver) return;
     this.begin();
-    if (this.encode(write) !== null) this.stream.write(takeScratch());
+    const message = this.encode(write);
+    if (message !== null && !this.stream.tryWrite(message)) this.stream.write(takeScratch());
   }
 
   respond(write: WriteMessage): void {

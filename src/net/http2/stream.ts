@@ -30,6 +30,8 @@ export interface StreamPort {
   /** Whether the socket has too much unsent output to accept data. */
   readonly isFull: boolean;
   readonly output: ByteWriter;
+  /** Appends a DATA frame to `output`. `bytes` must fit in one frame. */
+  appendData(stream: number, bytes: Uint8Array): void;
   /** Frames were appended to `output`. */
   written(): void;
   /** The stream has data that waits for a window or for the socket. */
@@ -136,6 +138,14 @@ export class Http2Stream implements AnswerStream {
     (this.queue ??= new RingQueue()).push(bytes);
     this.unreadBytes += bytes.length;
     this.pump();
+  }
+
+  tryWrite(bytes: Uint8Array): boolean {
+    if (this.isAbandoned || this.isFinished || this.unreadBytes > 0 || bytes.length > this.roomBytes()) return false;
+    this.port.pacer.responded(this, bytes.length);
+    this.sendData(bytes);
+    this.port.written();
+    return true;
   }
 
   finish(trailers: Uint8Array | null): void {
@@ -256,13 +266,9 @@ export class Http2Stream implements AnswerStream {
 
   private writeData(first: Uint8Array, length: number): void {
     const { port } = this;
-    writeFrameHeader(port.output, { type: frameTypes.data, flags: 0, stream: this.id, length });
-    port.output.copy(first, this.sentBytes, this.sentBytes + length);
-    this.stalledSince = null;
+    this.sendData(first.subarray(this.sentBytes, this.sentBytes + length));
     this.sentBytes += length;
     this.unreadBytes -= length;
-    this.windowBytes -= length;
-    port.windowBytes -= length;
     port.heldBytes -= length;
     if (this.sentBytes === first.length) {
       this.queue?.shift();
@@ -270,5 +276,12 @@ export class Http2Stream implements AnswerStream {
       port.heldBytes -= bufferOverheadBytes;
     }
     port.written(); // flushes in slices, so that the output buffer never holds a whole large response
+  }
+
+  private sendData(bytes: Uint8Array): void {
+    this.port.appendData(this.id, bytes);
+    this.stalledSince = null;
+    this.windowBytes -= bytes.length;
+    this.port.windowBytes -= bytes.length;
   }
 }

@@ -29,6 +29,8 @@ export interface AnswerStream {
   begin(headers: Uint8Array): void;
   /** Sends a part of the body, as fast as the client takes it. `bytes` must not change any more. */
   write(bytes: Uint8Array): void;
+  /** Sends a small part of the body if the client has room for it now, and returns whether it did. Does not keep `bytes`. */
+  tryWrite(bytes: Uint8Array): boolean;
   /** Ends the response after its body, with or without trailers. */
   finish(trailers: Uint8Array | null): void;
   /** All three at once, which is the cheapest. `body` may change afterwards. */
