@@ -204,11 +204,7 @@ export function writeBytes(writer: ByteWriter, number: number, value: Uint8Array
 
 /** Appends a number as it stands on the wire; one below zero takes ten bytes. */
 export function writeVarint(writer: ByteWriter, value: Id): void {
-  if (typeof value === "bigint" || value < 0) {
-    let rest = BigInt.asUintN(64, BigInt(value));
-    for (; rest >= 128n; rest >>= 7n) writer.u8(Number(rest & 0x7fn) | 0x80);
-    return writer.u8(Number(rest));
-  }
+  if (typeof value === "bigint" || value < 0) return writer.bytes(wideVarint(BigInt(value)));
   let rest = value;
   for (; rest > 0x7fff_ffff; rest = Math.floor(rest / 128)) writer.u8((rest % 128) | 0x80);
   for (; rest >= 128; rest >>>= 7) writer.u8((rest & 0x7f) | 0x80);
@@ -217,9 +213,21 @@ export function writeVarint(writer: ByteWriter, value: Id): void {
 
 /** The bytes that {@link writeVarint} appends. */
 export function varintBytes(value: Id): number {
-  if (typeof value === "bigint") return Math.ceil(BigInt.asUintN(64, value).toString(2).length / 7);
+  if (typeof value === "bigint") return wideVarint(value).length;
   if (value < 0) return 10;
   let count = 1;
   for (let rest = value; rest >= 128; rest = Math.floor(rest / 128)) count++;
   return count;
+}
+
+/** The last result of {@link wideVarint}. Nearly every call encodes the cluster ID, and bigint arithmetic allocates. */
+let lastWide = { value: 0n, bytes: Uint8Array.of(0) };
+
+function wideVarint(value: bigint): Uint8Array {
+  if (value === lastWide.value) return lastWide.bytes;
+  const bytes: number[] = [];
+  let rest = BigInt.asUintN(64, value);
+  for (; rest >= 128n; rest >>= 7n) bytes.push(Number(rest & 0x7fn) | 0x80);
+  lastWide = { value, bytes: Uint8Array.of(...bytes, Number(rest)) };
+  return lastWide.bytes;
 }
