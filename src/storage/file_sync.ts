@@ -20,14 +20,17 @@ export class FileSync {
 
   /** Waits here for what {@link start} has begun. */
   finish(): void {
-    if (this.underway === null) return;
-    let failure: Error | null = null;
+    if (this.underway !== null) this.end(this.syncNow());
+  }
+
+  /** Blocks until all earlier writes are durable. Returns the error if the sync fails. */
+  syncNow(): Error | null {
     try {
       fdatasyncSync(this.open().here);
+      return null;
     } catch (error) {
-      failure = error as Error;
+      return error as Error;
     }
-    this.end(failure);
   }
 
   /** To be called after the database was closed: closing a file gives up all locks that this process holds on it. */

@@ -34,8 +34,6 @@ export class GroupCommitStorage implements Storage {
   private checkpointIsDue = false;
   /** How long a sync takes on the way. Milliseconds. */
   private syncMs = 0;
-  /** Whether what is written now is synced apart from it. */
-  private isApart = false;
   private closed = false;
 
   /** Owns `store`, which nobody else may write to. `directory` is where it lies. */
@@ -46,9 +44,7 @@ export class GroupCommitStorage implements Storage {
   ) {
     this.log = new FileSync(join(directory, `${databaseFile}-wal`));
     this.database = new FileSync(join(directory, databaseFile));
-    store.onSynced = (elapsedMs) => {
-      if (!this.isApart) this.learn(elapsedMs);
-    };
+    if (!canSyncApart) store.onSynced = (elapsedMs) => this.learn(elapsedMs);
   }
 
   set onPersisted(listener: (group: GroupId, seq: number) => void) {
@@ -131,10 +127,9 @@ export class GroupCommitStorage implements Storage {
     while (!this.isBusy && this.waiting.length > 0) {
       const writes = this.takeWaiting();
       const changes = writes.some(changesDisk);
-      const waits = !changes || !canSyncApart || this.isQuick(writes);
-      this.isApart = !waits;
-      this.store.write(writes, { syncs: waits });
-      if (waits) this.onDurable(writes, changes);
+      this.store.write(writes, { syncs: !canSyncApart });
+      if (!changes || !canSyncApart) this.onDurable(writes, changes);
+      else if (this.isQuick(writes)) this.syncInline(writes);
       else this.sync(writes);
     }
   }
@@ -152,6 +147,15 @@ export class GroupCommitStorage implements Storage {
   private isQuick(writes: readonly Persist[]): boolean {
     if (this.syncMs > quickMsMax) return false;
     return writes.reduce((bytes, write) => bytes + bytesOf(write), 0) <= this.limits.quickBytesMax;
+  }
+
+  /** SQLite's own sync is an `fsync`, which also waits for the file's modification time to reach the disk. */
+  private syncInline(writes: readonly Persist[]): void {
+    const startedAt = performance.now();
+    const error = this.log.syncNow();
+    if (error !== null) this.store.fail(error);
+    this.learn(performance.now() - startedAt);
+    this.onDurable(writes, true);
   }
 
   private sync(writes: readonly Persist[]): void {

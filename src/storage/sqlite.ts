@@ -34,6 +34,9 @@ const walPagesMax = 256;
 const deletedForEach = 2;
 const deletedBesides = 2;
 
+/** Values of `PRAGMA synchronous`. Below `full`, the caller syncs the file. */
+type SyncLevel = "full" | "normal" | "off";
+
 /** A group that was loaded. */
 interface LoadedGroup {
   readonly group: GroupId;
@@ -81,6 +84,8 @@ export class SqliteStorage implements Storage {
   private commitFile: CommitFile | null = null;
   private readonly walGauge: WalGauge;
   private readonly leftovers: Leftovers;
+  /** The level of the last write. Changing it costs about as much as inserting a small entry. */
+  private syncLevel: SyncLevel = "full";
   private confirming = false;
   private closed = false;
   /** The first error. It is thrown again at every later use. */
@@ -153,12 +158,9 @@ export class SqliteStorage implements Storage {
   }
 
   deleteLeftovers({ syncs } = { syncs: true }): boolean {
-    return this.use("write to", () => {
-      if (this.leftovers.isEmpty) return false;
-      if (syncs) this.leftovers.deletePiece();
-      else this.unsynced("normal", () => this.leftovers.deletePiece());
-      return true;
-    });
+    if (this.use("read", () => this.leftovers.isEmpty)) return false;
+    this.use("write to", () => this.leftovers.deletePiece(), syncs ? "full" : "normal");
+    return true;
   }
 
   /** What is stored of a group, with one boot more, which is not written yet. */
@@ -213,10 +215,7 @@ export class SqliteStorage implements Storage {
    */
   write(writes: readonly Persist[], { syncs }: { readonly syncs: boolean }): void {
     this.assertTaking();
-    this.use("write to", () => {
-      if (syncs) this.store(writes);
-      else this.unsynced("normal", () => this.store(writes));
-    });
+    this.use("write to", () => this.store(writes), syncs ? "full" : "normal");
   }
 
   /** Whoever is told that a write is durable hears the end before it asks for more. */
@@ -238,7 +237,7 @@ export class SqliteStorage implements Storage {
    * after that finds it written for itself.
    */
   checkpointIsDue(): boolean {
-    return this.use("write to", () => {
+    return this.use("read", () => {
       if (!this.walGauge.isFull()) return false;
       const stale = this.staleGroups();
       const isKnown = stale.every(({ rowIsDue }) => rowIsDue);
@@ -254,12 +253,10 @@ export class SqliteStorage implements Storage {
   checkpoint({ syncs }: { readonly syncs: boolean }): void {
     this.saveRows(this.staleGroups());
     this.use("write to", () => {
-      const copy = (): void => {
-        const done = this.statements.checkpoint.get();
-        assert(done?.["busy"] === 0 && done["log"] === done["checkpointed"], "nobody can hold up a checkpoint");
-      };
-      if (syncs) copy();
-      else this.unsynced("off", copy);
+      if (!syncs) this.setSyncLevel("off");
+      const done = this.statements.checkpoint.get();
+      assert(done?.["busy"] === 0 && done["log"] === done["checkpointed"], "the checkpoint is incomplete");
+      this.setSyncLevel("full");
     });
   }
 
@@ -305,11 +302,12 @@ export class SqliteStorage implements Storage {
     }
   }
 
-  /** Runs what touches the disk; its first failure ends the store. */
-  private use<T>(action: "read" | "write to", work: () => T): T {
+  /** Runs disk operations. The first failure makes the store unusable. */
+  private use<T>(action: "read" | "write to", work: () => T, syncLevel: SyncLevel = "full"): T {
     assert(!this.closed, "the storage is closed");
     if (this.failure !== null) throw this.failure.error;
     try {
+      if (action === "write to") this.setSyncLevel(syncLevel);
       return work();
     } catch (cause) {
       const error = diskError(`${action} ${this.path}`, cause);
@@ -427,11 +425,9 @@ export class SqliteStorage implements Storage {
     });
   }
 
-  /** Runs `work` while SQLite syncs less than it is told to in {@link openDatabase}: who calls this syncs the file. */
-  private unsynced(level: "normal" | "off", work: () => void): void {
-    this.database.exec(`PRAGMA synchronous = ${level}`);
-    work();
-    this.database.exec("PRAGMA synchronous = full");
+  private setSyncLevel(level: SyncLevel): void {
+    if (level !== this.syncLevel) this.database.exec(`PRAGMA synchronous = ${level}`);
+    this.syncLevel = level;
   }
 
   /** Those whose row does not know of all entries. */

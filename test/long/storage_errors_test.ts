@@ -49,6 +49,14 @@ for (const { call, error, entryBytes } of faults) {
   );
 }
 
+test.skipIf(absent !== null)(`a small entry is not acknowledged if its sync fails${leftOut(absent)}`, () =>
+  inTempDirectory((root) => {
+    const inject = ["-f", "-o", join(root, "trace"), "-e", "trace=fdatasync", "-e", "inject=fdatasync:error=EIO"];
+    const run = spawnSync("strace", [...inject, ...runFile, child, join(root, "data"), "10"], { encoding: "utf8" });
+    expect(run.stdout).toBe("0 DISK_FAILED");
+  }),
+);
+
 function verifiedLastIndex(directory: string): number {
   const { storage, snapshots } = openDataDirectory({ runtime: { openSqlite }, directory, expected: testIdentity });
   try {

@@ -5,7 +5,7 @@ import { inspectDirectory } from "../../src/storage/mod.ts";
 import { openSqlite } from "../helpers/runtime.ts";
 import { inTempDirectory } from "../helpers/temp_directory.ts";
 import { copyDirectory, databaseName, openStorage } from "./sqlite_world.ts";
-import { openPatient } from "./patient_world.ts";
+import { openGroupCommit } from "./group_commit_world.ts";
 import { entriesOf, threeVoters, writeOf } from "./writes.ts";
 
 const entryCount = 1200;
@@ -20,12 +20,12 @@ function rowsIn(directory: string): Readonly<Record<string, number>> {
 
 for (const [name, open] of [
   ["while it is waited for the disk", openStorage],
-  ["while the disk syncs beside the node", openPatient],
+  ["while the disk syncs beside the node", openGroupCommit],
 ] as const) {
   test(`a long log of a dropped group is deleted in pieces, and on after a power cut between two: ${name}`, () =>
     inTempDirectory((parent) => {
       const [before, after] = [join(parent, "before"), join(parent, "after")];
-      openPatient(before).close(); // makes the directory
+      openGroupCommit(before).close(); // makes the directory
       const storage = open(before);
       storage.loadAll([0, 1, 2].map((group) => ({ group, bootstrap: threeVoters })));
       const entries = entriesOf({ from: 1, to: entryCount, term: 1 });

@@ -7,7 +7,7 @@ import { GroupCommitStorage, type Storage } from "../../src/storage/mod.ts";
 import { inTempDirectory } from "../helpers/temp_directory.ts";
 import { cutPower } from "./power_cut.ts";
 import { copyDirectory, flipBit, openStorage, walName } from "./sqlite_world.ts";
-import { openPatient } from "./patient_world.ts";
+import { openGroupCommit } from "./group_commit_world.ts";
 import { entryOf, group, readAll, threeVoters, Writer } from "./writes.ts";
 
 /** A store that loses its power again and again, and the log that it must have. */
@@ -111,7 +111,7 @@ describe("SQLite storage: power cuts that tear any block", () => {
   test("P11: a store that syncs apart from its writes keeps as much", async () => {
     for (let seed = 1; seed <= seeds; seed++)
       await inTempDirectory((root) => {
-        tormented(root, seededRandom(100 + seed), 6, openPatient);
+        tormented(root, seededRandom(100 + seed), 6, openGroupCommit);
       });
   });
 

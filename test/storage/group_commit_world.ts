@@ -5,61 +5,61 @@ import { type NewGroup, GroupCommitStorage, type Storage, type StoredGroups } fr
 import type { World } from "./conformance.ts";
 import { copyDirectory, openStorage, worldOf } from "./sqlite_world.ts";
 
-export function openPatient(directory: string, quickBytesMax = -1): GroupCommitStorage {
+export function openGroupCommit(directory: string, quickBytesMax = -1): GroupCommitStorage {
   mkdirSync(directory, { recursive: true });
   return new GroupCommitStorage(openStorage(directory), directory, { quickBytesMax });
 }
 
 /** Confirms before it returns, so that the conformance suite, which has no turns, sees what becomes of each write. */
 class Flushed implements Storage {
-  private readonly patient: GroupCommitStorage;
+  private readonly storage: GroupCommitStorage;
 
   constructor(directory: string) {
-    this.patient = openPatient(directory);
+    this.storage = openGroupCommit(directory);
   }
 
   set onPersisted(listener: (group: GroupId, seq: number) => void) {
-    this.patient.onPersisted = listener;
+    this.storage.onPersisted = listener;
   }
 
   storedGroups(): StoredGroups {
-    return this.patient.storedGroups();
+    return this.storage.storedGroups();
   }
 
   loadAll(groups: readonly NewGroup[]): readonly Restored[] {
-    return this.patient.loadAll(groups);
+    return this.storage.loadAll(groups);
   }
 
   drop(groups: readonly GroupId[], at: number, done: () => void): void {
-    this.patient.drop(groups, at, done);
+    this.storage.drop(groups, at, done);
   }
 
   deleteLeftovers(): boolean {
-    const isLeft = this.patient.deleteLeftovers();
-    this.patient.flush();
+    const isLeft = this.storage.deleteLeftovers();
+    this.storage.flush();
     return isLeft;
   }
 
   load(id: GroupId, bootstrap: Membership): Restored {
-    return this.patient.load(id, bootstrap);
+    return this.storage.load(id, bootstrap);
   }
 
   noteCommitted(id: GroupId, committed: EntryId): void {
-    this.patient.noteCommitted(id, committed);
+    this.storage.noteCommitted(id, committed);
   }
 
   reader(id: GroupId): LogReader {
-    return this.patient.reader(id);
+    return this.storage.reader(id);
   }
 
   persist(writes: readonly Persist[]): void {
-    this.patient.persist(writes);
-    this.patient.flush();
+    this.storage.persist(writes);
+    this.storage.flush();
   }
 
   close(): void {
-    this.patient.close();
+    this.storage.close();
   }
 }
 
-export const patientWorld = (): World => worldOf((directory) => new Flushed(directory), copyDirectory);
+export const groupCommitWorld = (): World => worldOf((directory) => new Flushed(directory), copyDirectory);

@@ -5,20 +5,20 @@ import { inTempDirectory } from "../helpers/temp_directory.ts";
 import { compactionConformance } from "./compaction_conformance.ts";
 import { storageConformance } from "./conformance.ts";
 import { groupsConformance } from "./groups_conformance.ts";
-import { openPatient, patientWorld } from "./patient_world.ts";
+import { openGroupCommit, groupCommitWorld } from "./group_commit_world.ts";
 import { copyDirectory, openStorage } from "./sqlite_world.ts";
 import { entriesOf, entryOf, group, readAll, threeVoters, Writer, writeOf } from "./writes.ts";
 
-storageConformance("patient storage", patientWorld, { lives: [1] });
-compactionConformance("patient storage", patientWorld, { lives: [1] });
-groupsConformance("patient storage", patientWorld);
+storageConformance("group commit", groupCommitWorld, { lives: [1] });
+compactionConformance("group commit", groupCommitWorld, { lives: [1] });
+groupsConformance("group commit", groupCommitWorld);
 
 const hardState = { term: 1, vote: 1 };
 
 test("P1: what comes while the disk is busy is confirmed in order, and not before it is in the files", () =>
   inTempDirectory(async (root) => {
     const data = join(root, "data");
-    const storage = openPatient(data);
+    const storage = openGroupCommit(data);
     storage.load(group, threeVoters);
     const writer = new Writer(storage);
     const confirmed: number[] = [];
@@ -45,7 +45,7 @@ test("P1: what comes while the disk is busy is confirmed in order, and not befor
 test("what has piled up while the disk was busy is written in bites of a megabyte", () =>
   inTempDirectory((root) => {
     const data = join(root, "data");
-    const storage = openPatient(data);
+    const storage = openGroupCommit(data);
     storage.load(group, threeVoters);
     const lastInFiles = new Map<number, number>();
     storage.onPersisted = (_group, seq) => lastInFiles.set(seq, durableIn(data, join(root, `cut${seq}`)));
@@ -59,8 +59,8 @@ test("what has piled up while the disk was busy is written in bites of a megabyt
 test("a small write on a quick disk is confirmed before persist returns, a large one after it", () =>
   inTempDirectory((root) => {
     const directory = join(root, "data");
-    openPatient(directory).close();
-    const storage = openPatient(directory, 1000);
+    openGroupCommit(directory).close();
+    const storage = openGroupCommit(directory, 1000);
     storage.load(group, threeVoters);
     const confirmed: number[] = [];
     storage.onPersisted = (_group, seq) => confirmed.push(seq);
@@ -77,7 +77,7 @@ test("a small write on a quick disk is confirmed before persist returns, a large
 
 test("closing makes durable and confirms what was taken", () =>
   inTempDirectory((directory) => {
-    const storage = openPatient(directory);
+    const storage = openGroupCommit(directory);
     storage.load(group, threeVoters);
     const confirmed: number[] = [];
     storage.onPersisted = (_group, seq) => confirmed.push(seq);
@@ -93,7 +93,7 @@ test("closing makes durable and confirms what was taken", () =>
 
 test("after a write that breaks a rule nothing is taken or read any more, and closing lets go of the directory", () =>
   inTempDirectory((directory) => {
-    const storage = openPatient(directory);
+    const storage = openGroupCommit(directory);
     storage.load(group, threeVoters);
     storage.persist([writeOf(1, { hardState, entries: entriesOf({ from: 1, to: 2, term: 1 }) })]);
     storage.persist([writeOf(2, { entries: entriesOf({ from: 9, to: 9, term: 1 }) })]);
