@@ -1,6 +1,6 @@
 /**
- * One entry on its way into the store: its commands one after another, and those that touch many keys in slices. What the
- * store comes to does not depend on how it is sliced.
+ * Applies the commands of one entry in order, in slices if they touch many keys. The resulting state does not depend on
+ * the slicing.
  */
 import type { ByteWriter } from "../lib/byte_writer.ts";
 import type { Index } from "../raft/mod.ts";
@@ -10,10 +10,10 @@ import { prefetchFor } from "./memory/mod.ts";
 import type { StoreState } from "./store_state.ts";
 import { Pace, type Work } from "./work.ts";
 
-/** The most that the answers inside all transactions of one entry take. Bytes. */
+/** Limit on the query results of all transactions in one entry. Bytes. */
 const resultsBytesMax = 64 * 1024 * 1024;
 
-/** Carries out commands each of which is about one key: most entries hold no others, and need nothing of what follows. */
+/** Applies single-key commands. This is the fast path: most entries contain no other commands. */
 export function applyToKeys(
   { keys }: StoreState,
   commands: CommandCursor,
@@ -27,7 +27,7 @@ export function applyToKeys(
   }
 }
 
-/** Answers commands that were checked by rules that no longer hold: they are not carried out, and have to be checked again. */
+/** Rejects commands that were authorized under outdated access rules. They must be authorized again. */
 export function skipAll(
   { keys }: StoreState,
   commands: CommandCursor,
@@ -46,7 +46,7 @@ function skip(revision: number, result: ResultDraft): void {
   result.body = undefined;
 }
 
-/** Whether the leader wrote the command of its own accord: those are not checked. */
+/** Whether the leader generated the command itself. Such commands are not subject to authorization. */
 function isOfLeader(command: CommandCursor): boolean {
   if (command.kind !== "lease") return command.kind === "compact" || command.kind === "level";
   const { kind } = decodeLease(command.body());
@@ -61,10 +61,10 @@ export class Application {
   private readonly prefetch: ReturnType<typeof prefetchFor>;
   private readonly pace = new Pace();
   private readonly result = newResult();
-  /** What is left of the command that is shown. */
+  /** The remaining work of the current command. */
   private work: Work | null = null;
 
-  /** `results` takes a result for each command, if a client waits for them. */
+  /** `results` receives one result per command, if a client is waiting for them. */
   constructor(
     private readonly state: StoreState,
     private readonly of: { readonly index: Index; readonly stamp: number; readonly commands: CommandCursor },
@@ -73,7 +73,7 @@ export class Application {
     this.prefetch = prefetchFor(of.commands.commands, state.keys);
   }
 
-  /** Goes on until about `keysMax` keys are touched. Returns whether all commands are carried out. */
+  /** Runs until about `keysMax` keys have been touched. Returns whether all commands have been applied. */
   run(keysMax: number): boolean {
     const { state, prefetch, pace, result, results } = this;
     const { commands, index, stamp } = this.of;
@@ -81,7 +81,7 @@ export class Application {
     if (!this.goOn()) return false;
     while (commands.next()) {
       prefetch?.step();
-      // Asked anew for each command: one of them may change the rules.
+      // Checked for each command, because a command can change the access rules.
       if (state.rules.isOutdated(stamp) && !isOfLeader(commands)) {
         skip(state.keys.revision, result);
         if (results !== null) writeResult(results, result);
@@ -97,7 +97,7 @@ export class Application {
     return true;
   }
 
-  /** Goes on with the command that is under way, if there is one. Returns whether none is any more. */
+  /** Resumes the command in progress, if any. Returns false if it is still unfinished. */
   private goOn(): boolean {
     if (this.work === null) return true;
     if (this.work.next().done !== true) return false;

@@ -1,4 +1,4 @@
-/** What watches read: the history from a place on, as far as one answer goes. */
+/** Serves watches: reads the history from a position, up to the size limit of one response. */
 import type { ByteWriter } from "../lib/byte_writer.ts";
 import type { Change, ChangesPlace, ChangesQuery } from "../wire/mod.ts";
 import {
@@ -14,7 +14,7 @@ import {
 import type { ReadableChanges, ReadableKeys } from "./readable_keys.ts";
 import { lowerBound, noRow, type Row, upperBound } from "./memory/mod.ts";
 
-/** Ends before the change that would exceed the limit of answers, but never before the first. */
+/** Stops before the change that would exceed the response size limit, but always includes the first change. */
 export function answerChanges(keys: ReadableKeys, query: ChangesQuery, answers: ByteWriter): void {
   const { history, revision } = keys;
   const { compactedRevision } = history;
@@ -76,7 +76,7 @@ function firstFrom(history: ReadableChanges, { revision, skip }: ChangesPlace): 
   return skip === 0 ? first : Math.min(first + skip, history.firstFrom(revision + 1));
 }
 
-/** Where to go on: at the change `offset`, or after all that there is; never before `from`, which may be in the future. */
+/** The resume position: change `offset`, or the end of the history. Never before `from`, which may be in the future. */
 function placeOf({ history, revision, versions }: ReadableKeys, offset: number, from: ChangesPlace): ChangesPlace {
   if (offset === history.length) return { revision: Math.max(revision + 1, from.revision), skip: 0 };
   const next = versions.rows.modRevision(history.at(offset));

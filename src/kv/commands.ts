@@ -1,6 +1,6 @@
 /**
- * What each command does: the revision rules, and nothing else. A command that changes at least one key raises the
- * revision by exactly one, and all keys that it changes share it; any other leaves everything as it is.
+ * The semantics of each command. A command that changes at least one key increments the revision by exactly one, and
+ * all keys that it changes share that revision. Any other command leaves the revision unchanged.
  */
 import { Rights } from "../auth/rights.ts";
 import { Rules } from "../auth/rules.ts";
@@ -43,26 +43,26 @@ import type { StoreState } from "./store_state.ts";
 import { applyTxn } from "./txn.ts";
 import type { Pace, Work } from "./work.ts";
 
-/** A result that is filled in again for each command. */
+/** A mutable result, reused for each command. */
 export type ResultDraft = { -readonly [Name in keyof CommandResult]: CommandResult[Name] };
 
-/** The most that the answers inside a transaction take: as much as a page of a range. Bytes. */
+/** Limit on the query results of one transaction, the same as for a range page. Bytes. */
 const txnAnswerBytesMax = rangeAnswerBytesMax;
 
-/** Where a command is carried out. */
+/** The context in which a command is applied. */
 export interface Circumstances {
-  /** Of its entry. */
+  /** The index of the command's entry. */
   readonly index: Index;
-  /** What the answers inside of a transaction may take; nothing else depends on it. Bytes. */
+  /** Limit on the query results of a transaction; it affects nothing else. Bytes. */
   readonly answerBytesMax: number;
   readonly pace: Pace;
-  /** What is looked at here, because it could not be before; left out where nothing is. */
+  /** Permissions that could not be checked before apply time. Absent if there is nothing to check. */
   readonly rights?: Rights;
 }
 
 /**
- * Carries out the command that `command` shows, and fills in all of `result`: at once where it is about one key; else returns
- * the work, during which `command` must go on showing it.
+ * Applies the command at the cursor `command` and sets every field of `result`. A single-key command is applied
+ * immediately. For any other command this returns the work, and the cursor must not move until the work is done.
  */
 export function applyCommand(
   state: StoreState,
@@ -75,11 +75,11 @@ export function applyCommand(
   return null;
 }
 
-/** Carries out a put or delete of one key. */
+/** Applies a put or delete of one key. */
 export function applyToKey(keys: KeySpace, command: CommandCursor, result: ResultDraft): void {
   result.body = undefined;
   putOrDelete(keys, command, result);
-  keys.leases.endEmptied(Infinity); // the one that the key has left
+  keys.leases.endEmptied(Infinity); // the key's previous lease may now be empty
   result.revision = keys.revision;
 }
 
@@ -203,7 +203,10 @@ function changeSpaces(state: StoreState, body: Uint8Array, result: ResultDraft):
   }
 }
 
-/** A key of a lease for which the user may not renew it: it may write none of them; or end it: this one. Null: it may. */
+/**
+ * The key that denies the user this operation on a lease, or null if it is allowed. Renewing requires write permission
+ * on at least one attached key; revoking requires it on all of them.
+ */
 function* forbiddenKey(
   { keys }: StoreState,
   { kind, id }: { readonly kind: "renew" | "revoke"; readonly id: number },
@@ -225,7 +228,7 @@ function* forbiddenKey(
   }
 }
 
-/** Carries out commands that have not been carried out under this id; else answers with what they answered then. */
+/** Applies the commands unless this request id was already applied, in which case it returns the stored response. */
 function* applyOnce(state: StoreState, body: Uint8Array, result: ResultDraft, at: Circumstances): Work {
   const request = decodeOnce(body);
   const once = state.sessions.idOf(request);
@@ -266,7 +269,7 @@ function limitResponse(result: ResultDraft, bytesMax: number): void {
   result.body = undefined;
 }
 
-/** The results of `commands`, the same on every node: they are kept. */
+/** Returns the results of `commands`. They are stored, so they must be identical on every node. */
 function* runAll(state: StoreState, { commands, origin }: Once, at: Circumstances): Work<Uint8Array> {
   const results = new ByteWriter();
   const result: ResultDraft = { status: "ok", revision: 0, modRevision: 0, changed: 0, body: undefined };
@@ -282,7 +285,7 @@ function* runAll(state: StoreState, { commands, origin }: Once, at: Circumstance
   return results.take();
 }
 
-/** A result of a command that is not about one key. */
+/** Sets the result of a command that is not a single-key command. */
 function finish(result: ResultDraft, changed: number): void {
   result.status = "ok";
   result.modRevision = 0;
@@ -291,7 +294,7 @@ function finish(result: ResultDraft, changed: number): void {
 
 function putOrDelete(keys: KeySpace, command: CommandCursor, result: ResultDraft): void {
   const previous = keys.find(command.commands, command.keyStart, command.keyEnd);
-  const modRevision = keys.versions.rows.modRevision(previous); // 0 where there is none
+  const modRevision = keys.versions.rows.modRevision(previous); // 0 if the key does not exist
   if (command.ifRevision !== null && command.ifRevision !== modRevision) {
     result.status = "preconditionFailed";
     result.modRevision = modRevision;
@@ -306,7 +309,7 @@ function putOrDelete(keys: KeySpace, command: CommandCursor, result: ResultDraft
   else result.changed = 0;
 }
 
-/** Puts where `previous` is, or nothing; unless its lease is missing, or there is no room for one. */
+/** Overwrites `previous` or creates the key. Fails if the lease is missing or a new lease cannot be granted. */
 function put(keys: KeySpace, previous: Row, command: CommandCursor, result: ResultDraft): void {
   let { lease } = command;
   if (lease > 0 && keys.leases.get(lease) === null) {

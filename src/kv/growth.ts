@@ -1,23 +1,23 @@
-/** How much commands would add to the keys and their newest values, so that a quota counts what they replace. */
+/** Estimates how much commands would add to the live keys and values, so that a quota credits what they replace. */
 import { CommandCursor, decodeLease, decodeOnce, decodeTxn, keyText } from "../wire/mod.ts";
 import { noRow } from "./memory/mod.ts";
 import type { StoreState } from "./store_state.ts";
 
-/** Of the ranges that are deleted so many keys are counted; what others free shows once they are gone. */
+/** At most this many keys of deleted ranges are counted. The rest are credited only after they are deleted. */
 const countedKeysMax = 1000;
 
-/** What the commands before have made of keys, in bytes; 0: deleted. */
+/** Key sizes after the preceding commands, in bytes; 0 means deleted. */
 type Sizes = Map<string, number>;
 
-/** What is counted, and how many more keys of ranges may be. */
+/** The state to measure against, and how many more range keys may be counted. */
 interface Counted {
   readonly state: StoreState;
   keysLeft: number;
 }
 
 /**
- * In bytes; less than 0 where they free some. As if all conditions held, and of a transaction the branch that adds more: what comes
- * before them may still change that.
+ * Growth in bytes, negative if the commands free space. Assumes that all conditions hold and uses the larger of a
+ * transaction's two branches, because earlier entries may still change the outcome.
  */
 export function growthBy(state: StoreState, commands: Uint8Array): number {
   return growth({ state, keysLeft: countedKeysMax }, commands, new Map());
@@ -88,7 +88,8 @@ function growthByOne(counted: Counted, command: CommandCursor, sizes: Sizes): nu
     }
     case "once": {
       const once = decodeOnce(command.body());
-      return sessions.find(sessions.idOf(once)).kind === "new" ? growth(counted, once.commands, sizes) : 0; // else it is only answered
+      // A retry adds no data.
+      return sessions.find(sessions.idOf(once)).kind === "new" ? growth(counted, once.commands, sizes) : 0;
     }
     default:
       return 0;

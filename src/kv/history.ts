@@ -1,21 +1,24 @@
 /**
- * Every change since the compacted revision, in order: the versions that puts made and the tombstones that deletes left.
- * Each is linked to the version that it replaced. Knows nothing of the keys as they are now.
+ * Every change since the compacted revision, in order: the versions written by puts and the tombstones written by
+ * deletes. Each links to the version that it replaced. The current keys are tracked elsewhere.
  */
 import { assert } from "../lib/assert.ts";
 import { RingQueue } from "../lib/ring_queue.ts";
 import { noRow, type Row, type Versions } from "./memory/mod.ts";
 
-/** How many changes are prefetched together: few enough to be in the cache still when it is their turn. */
+/** Prefetch batch size, small enough that the changes are still cached when they are processed. */
 const fetchedChanges = 32;
 
 export class History {
-  /** Invariant: mod revisions never fall, and are above {@link compactedRevision} but for those that are to be dropped. */
+  /**
+   * Invariant: mod revisions never decrease, and exceed {@link compactedRevision} except in changes that are waiting to
+   * be dropped.
+   */
   private readonly changes = new RingQueue<Row>();
   /** The oldest revision that can be read. */
   private compacted = 1;
   private readonly fetched = new Int32Array(fetchedChanges);
-  /** Of all replaced versions that can be read, and of tombstones. */
+  /** The size of all readable replaced versions and tombstones. */
   private heldBytes = 0;
 
   constructor(private readonly versions: Versions) {}
@@ -24,7 +27,7 @@ export class History {
     return this.compacted;
   }
 
-  /** Memory that goes with the compaction of everything. */
+  /** The memory that a full compaction would free. */
   get bytes(): number {
     return this.heldBytes;
   }
@@ -38,20 +41,20 @@ export class History {
     return this.changes.at(offset);
   }
 
-  /** Takes in the next change; `bytes` are those of the versions that go when it is compacted. */
+  /** Appends a change. `bytes` is the size of the versions that compacting it will free. */
   add(change: Row, bytes: number): void {
     this.changes.push(change);
     this.heldBytes += bytes;
   }
 
-  /** All changes as they are now: one word each. */
+  /** A copy of the current list of changes, one word each. */
   copy(): Int32Array {
     const copied = new Int32Array(this.changes.length);
     for (let offset = 0; offset < copied.length; offset++) copied[offset] = this.changes.at(offset);
     return copied;
   }
 
-  /** Where the changes begin whose revision is not below `revision`; the length, if there is none. */
+  /** The offset of the first change at or after `revision`, or the length if there is none. */
   firstFrom(revision: number): number {
     const { rows } = this.versions;
     let low = 0;
@@ -64,15 +67,15 @@ export class History {
     return low;
   }
 
-  /** Nothing before `revision` can be read from now on. What shows it is to be dropped before the next compaction. */
+  /** Makes revisions before `revision` unreadable. Their changes must be dropped before the next compaction. */
   compactTo(revision: number): void {
     assert(revision > this.compacted, "compaction to a revision that is compacted already");
     this.compacted = revision;
   }
 
   /**
-   * Drops the oldest changes that are compacted, at most `limit`, and returns how many. Each is handed to `onDropped`, which
-   * cuts off what it replaced; what nothing shows any more it must hand back to {@link release}.
+   * Drops up to `limit` of the oldest compacted changes and returns how many. Each is passed to `onDropped`, which must
+   * unlink the version that it replaced and call {@link release} for every version that becomes unreachable.
    */
   drop(limit: number, onDropped: (change: Row) => void): number {
     const { rows } = this.versions;
@@ -87,8 +90,8 @@ export class History {
   }
 
   /**
-   * Prefetches the oldest changes and what they replaced, which lie anywhere in memory: all at once take little longer than
-   * one of them.
+   * Prefetches the oldest changes and the versions they replaced. These are scattered in memory, and fetching them
+   * together takes little longer than fetching one.
    */
   private fetch(): void {
     const { rows } = this.versions;
@@ -97,13 +100,13 @@ export class History {
     for (let i = 0; i < count; i++) this.fetched[i] = rows.length(this.fetched[i] ?? noRow);
   }
 
-  /** A version of so many bytes is gone. */
+  /** Accounts for a freed version of this size. */
   release(bytes: number): void {
     this.heldBytes -= bytes;
     assert(this.heldBytes >= 0, "more history was released than held");
   }
 
-  /** The revision up to which to compact, so that the bytes fall to `bytesMax`. */
+  /** The revision to compact to so that the history shrinks to `bytesMax`. */
   revisionToHold(bytesMax: number): number {
     let bytes = this.heldBytes;
     let revision = this.compacted;
@@ -115,7 +118,10 @@ export class History {
     return revision;
   }
 
-  /** Begins as an image has it, the oldest change first. `tombstones` are those that are the newest versions of their keys. */
+  /**
+   * Loads the history from an image, oldest change first. `tombstones` lists the tombstones that are the newest
+   * versions of their keys.
+   */
   restore(of: {
     readonly compactedRevision: number;
     readonly changes: readonly Row[];
@@ -132,7 +138,7 @@ export class History {
     for (const tombstone of of.tombstones) this.heldBytes += versions.bytes(tombstone);
   }
 
-  /** What goes when `change` is dropped: the version that it replaced, and itself where it is a tombstone. */
+  /** The bytes freed by dropping `change`: the version it replaced, and the change itself if it is a tombstone. */
   private bytesFreedWith(change: Row): number {
     const { versions } = this;
     const previous = versions.rows.previous(change);

@@ -1,6 +1,6 @@
 /**
- * The keys with all of their versions that can be read: a table for access by key, ordered sets for ranges, the history
- * of changes, the leases that keys are attached to, and a hash over all, kept in step here. Conditions and revisions are decided by the commands.
+ * The keys and all their readable versions. Keeps these structures consistent: a hash table for point lookups, ordered
+ * sets for ranges, the change history, the leases, and the state hash. The commands decide conditions and revisions.
  */
 import { assert } from "../lib/assert.ts";
 import { crc32 } from "../lib/checksum.ts";
@@ -31,37 +31,37 @@ import { recordHash, StateHash } from "./state_hash.ts";
 import type { Pace, Work } from "./work.ts";
 import { CompactedKeys } from "./compacted_keys.ts";
 
-/** How much more it takes to delete a key that has to be taken from its lease. */
+/** The extra cost of deleting a key that must be detached from its lease, in plain key deletions. */
 const leasedKeyWeight = 7;
 
 export class KeySpace {
-  /** Rises by one with each command that changes a key. */
+  /** Increases by one with each command that changes a key. */
   revision = 1;
-  /** What the keys that exist have, with their newest values. */
+  /** The total size of the live keys and their current values. */
   dataBytes = 0;
   readonly versions = new Versions();
   readonly history = new History(this.versions);
   /** Invariant: a key is attached to the lease that its newest version names, which exists. */
   readonly leases = new Leases();
   compactedKeys = new CompactedKeys();
-  /** For the value of the put that is carried out. */
+  /** Scratch buffer for the value of the current put. */
   readonly scratch = new Scratch();
-  /** The keys of which a version can be read, tombstones included. */
+  /** The keys that have a readable version, including a tombstone. */
   readonly table: KeyTable;
   private readonly byBytes = (a: KeyNumber, b: KeyNumber): number => this.table.compare(a, b);
-  /** The keys that exist; overwriting a key leaves it alone. */
+  /** The live keys. Overwriting a key does not change this set. */
   private order = newOrderedKeys(this.byBytes);
   /** The keys that were deleted after the compacted revision: their newest version is a tombstone. */
   private readonly deletedKeys = newOrderedKeys(this.byBytes);
-  /** No key that is deletedKeys was deleted later. */
+  /** An upper bound on the revisions at which the keys in `deletedKeys` were deleted. */
   private deletedRevision = 0;
-  /** Over all versions that can be read. */
+  /** Covers all readable versions. */
   private readonly hash = new StateHash();
-  /** The key of the next version, filled in again for each. */
+  /** The key of the next version; reused for each version. */
   private readonly draft = { number: noKey, checksum: 0 };
   private readonly views: Views;
 
-  /** `hashSeed` is for where keys lie in memory, and nothing else. */
+  /** `hashSeed` affects only the placement of keys in the hash table. */
   constructor(hashSeed: number) {
     this.table = new KeyTable(hashSeed);
     this.views = new Views(this.table, this.versions);
@@ -72,13 +72,13 @@ export class KeySpace {
     return this.order.size;
   }
 
-  /** The key that is `bytes` from `start` up to `end`, without `end`; none, if it does not exist. */
+  /** The live version of the key `bytes[start, end)`, or `noRow` if the key does not exist. */
   find(bytes: Uint8Array, start = 0, end = bytes.length): Row {
     const row = this.table.newest(this.table.find(bytes, start, end));
     return this.versions.isTombstone(row) ? noRow : row;
   }
 
-  /** Leaves in `batch` the version of each of its keys, which lie in `bytes`; none for those that do not exist. */
+  /** Looks up the keys of `batch`, which point into `bytes`, and stores each live version or `noRow` in the batch. */
   findAll(bytes: Uint8Array, batch: KeyBatch): void {
     const { table, versions } = this;
     table.findAll(bytes, batch);
@@ -91,7 +91,7 @@ export class KeySpace {
     return this.leases.aliases.of(lease);
   }
 
-  /** The state of a version, good only until the next call; null for none. */
+  /** The state of a version, valid until the next call; null for `noRow`. */
   show(row: Row): StoredState | null {
     return row === noRow ? null : this.versions.show(row);
   }
@@ -101,7 +101,7 @@ export class KeySpace {
     return this.at(this.table.find(bytes), revision);
   }
 
-  /** The newest version of the key, or its tombstone; none if no revision that can be read has it. */
+  /** The key's newest version or tombstone; `noRow` if no readable revision has the key. */
   newest(bytes: Uint8Array): Row {
     return this.table.newest(this.table.find(bytes));
   }
@@ -138,8 +138,8 @@ export class KeySpace {
   }
 
   /**
-   * Deletes keys that exist, in their order: `doomed` are their newest versions. They were detached from the lease `leaving` already. Returns
-   * what it took, in keys without a lease.
+   * Deletes live keys. `doomed` holds their newest versions, in key order. The keys are already detached from the lease
+   * `leaving`. Returns the cost, in deletions of keys without a lease.
    */
   deleteAll(doomed: readonly Row[], at: { readonly revision: number; readonly leaving: number }): number {
     const { rows } = this.versions;
@@ -154,7 +154,7 @@ export class KeySpace {
     return doomed.length + leased * leasedKeyWeight;
   }
 
-  /** Puts a tombstone in the place of `previous`. */
+  /** Replaces `previous` with a tombstone. */
   private putTombstone(
     previous: Row,
     { revision, leaving }: { readonly revision: number; readonly leaving: number },
@@ -185,14 +185,17 @@ export class KeySpace {
     return draft;
   }
 
-  /** `bytes` are those of the versions that go when the change is compacted. */
+  /** `bytes` is the size of the versions that compacting the change will free. */
   private addChange(key: KeyNumber, change: Row, bytes: number): void {
     this.table.setNewest(key, change);
     this.hash.add(this.versions.madeHash);
     this.history.add(change, bytes);
   }
 
-  /** Forgets everything that only revisions below `revision` show. Goes no further than the newest revision, and never back. */
+  /**
+   * Drops everything that is visible only below `revision`, which is capped at the current revision. The compacted
+   * revision never decreases.
+   */
   *compact(revision: number, pace: Pace, { retain = false } = {}): Work {
     const target = Math.min(revision, this.revision);
     if (target <= this.history.compactedRevision) return;
@@ -231,7 +234,7 @@ export class KeySpace {
     this.views.forget(row);
   }
 
-  /** Nothing of their keys can be read any more: the newest version of each is one of `tombstones`, which are compacted. */
+  /** Removes keys that have no readable version left. `tombstones` holds their compacted newest versions. */
   private forgetKeys(tombstones: readonly Row[]): void {
     const { rows } = this.versions;
     const keys = tombstones.map((row) => rows.key(row));
@@ -244,7 +247,7 @@ export class KeySpace {
     }
   }
 
-  /** Visits the keys of `range` in the order of their bytes until `visit` returns false. It must not change anything. */
+  /** Visits the keys of `range` in byte order until `visit` returns false. `visit` must not modify the store. */
   scan(range: KeyRange, visit: (key: KeyNumber, row: Row) => boolean): void {
     this.order.scan(this.bounds(range), (key) => visit(key, this.table.newest(key)));
   }
@@ -259,7 +262,10 @@ export class KeySpace {
     return found;
   }
 
-  /** As {@link scan}, with the keys as they were at `revision`, which must not be below the compacted one; and with those that did not exist then. */
+  /**
+   * Like {@link scan}, but at `revision`, which must not be compacted. Keys that did not exist at that revision may be
+   * visited too, with `noRow`.
+   */
   scanAt(revision: number, range: KeyRange, visit: (key: KeyNumber, row: Row) => boolean): void {
     const bounds = this.bounds(range);
     const visitKey = (key: KeyNumber): boolean => visit(key, this.at(key, revision));
@@ -299,7 +305,7 @@ export class KeySpace {
     return { start: lowerBound, end: range.end === null ? null : upperBound };
   }
 
-  /** All keys as they are now, whatever changes later. Takes memory for what changes until it is visited, or closed. */
+  /** A point-in-time view of all keys. It retains replaced versions until they are visited or it is closed. */
   view(): KeyView {
     return this.views.openKeys(this.order.clone(), this.revision);
   }
@@ -309,12 +315,12 @@ export class KeySpace {
     return this.views.pinRows();
   }
 
-  /** The history as it is now, in the same way. */
+  /** A point-in-time view of the history; see {@link view}. */
   historyView(): HistoryView {
     return this.views.openHistory(this.history.copy());
   }
 
-  /** Takes in a key that exists and is not there yet, as an image has it; {@link restoreOrder} follows the last. */
+  /** Adds a live key from an image; it must not be present yet. Call {@link restoreOrder} after the last key. */
   restoreKey(bytes: Uint8Array, stamp: Stamp, value: Uint8Array): KeyNumber {
     const key = this.table.add(bytes);
     const row = this.versions.restored(this.summed(key), stamp, value);
@@ -331,7 +337,7 @@ export class KeySpace {
     return this.table.compare(lowerBound, key) > 0;
   }
 
-  /** The keys that were restored, in order. */
+  /** Builds the ordered set from the restored keys, which must be sorted. */
   restoreOrder(sorted: KeyNumber[]): void {
     assert(
       this.order.size === 0 && sorted.length === this.table.size,
@@ -340,7 +346,7 @@ export class KeySpace {
     this.order = orderedKeysOf(this.byBytes, sorted);
   }
 
-  /** Takes in the tombstone of a key that an image does not have, as the newest version of it. */
+  /** Adds a tombstone as the newest version of a key that is not live in the image. */
   restoreTombstone(bytes: Uint8Array, revision: number): Row {
     const key = this.table.add(bytes);
     const tombstone = this.versions.putTombstone(this.summed(key), noRow, revision);
@@ -351,7 +357,7 @@ export class KeySpace {
     return tombstone;
   }
 
-  /** Takes in the version that `change`, of an image, replaced. */
+  /** Adds the version that `change` replaced, from an image. */
   restoreReplaced(change: Row, stamp: Stamp, value: Uint8Array): Row {
     const { rows } = this.versions;
     const replaced = this.versions.restored(this.summed(rows.key(change)), stamp, value);
@@ -360,12 +366,12 @@ export class KeySpace {
     return replaced;
   }
 
-  /** Over all versions that can be read and the numbers that say which those are. */
+  /** Covers all readable versions, the current revision and the compacted revision. */
   stateHash(): StateHash {
     return this.hash.with([this.revision, this.history.compactedRevision]);
   }
 
-  /** What {@link stateHash} must be, from the keys and values alone: slow, to check it. */
+  /** Recomputes {@link stateHash} from the keys and values. Slow; for verification. */
   recomputeStateHash(): StateHash {
     const { versions, table } = this;
     const { rows } = versions;

@@ -1,4 +1,4 @@
-/** The keys and their history as they were before the entry that is being applied: what is newer than that does not show. */
+/** The keys and their history as of before the entry that is being applied. Newer changes are hidden. */
 import type { KeyRange } from "../wire/mod.ts";
 import type { KeySpace } from "./key_space.ts";
 import type { ReadableChanges, ReadableKeys, VisitKey } from "./readable_keys.ts";
@@ -8,7 +8,7 @@ export class KeysBefore implements ReadableKeys {
   readonly revision: number;
   readonly history: ReadableChanges;
 
-  /** The numbers are those from before the entry. */
+  /** `revision` and `compactedRevision` are the values from before the entry. */
   constructor(
     private readonly keys: KeySpace,
     { revision, compactedRevision }: { readonly revision: number; readonly compactedRevision: number },
@@ -34,8 +34,8 @@ export class KeysBefore implements ReadableKeys {
   }
 
   /**
-   * Whether a query at `revision` can be answered: not while the entry compacts that revision, of which a part is dropped then. One that
-   * was compacted before gets an answer that says so.
+   * Whether a query at `revision` can be served. It cannot while the entry is compacting that revision, which is then
+   * partly dropped. A revision that was compacted earlier gets the usual "compacted" response.
    */
   hasRevision(revision: number): boolean {
     const { compactedRevision } = this.keys.history;

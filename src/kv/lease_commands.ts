@@ -1,11 +1,11 @@
-/** What commands about leases do. None of them reads a clock: the leader writes to the log when a lease is over. */
+/** Applies lease commands. None of them reads a clock: the leader logs each expiry. */
 import { unreachable } from "../lib/assert.ts";
 import { type CommandResult, type LeaseCommand, grantedBody, keyBytes, missingBody } from "../wire/mod.ts";
 import type { KeySpace } from "./key_space.ts";
 import type { Lease } from "./leases.ts";
 import type { Pace, Work } from "./work.ts";
 
-/** The part of a result that says more than the revision. */
+/** The fields of a result other than the revisions. */
 export type LeaseOutcome = Pick<CommandResult, "status" | "changed" | "body">;
 
 export function* applyLease(keys: KeySpace, command: LeaseCommand, pace: Pace): Work<LeaseOutcome> {
@@ -25,7 +25,7 @@ export function* applyLease(keys: KeySpace, command: LeaseCommand, pace: Pace): 
       return lease === null ? missing(command.id) : yield* revoke(keys, lease, pace);
     }
     case "expire": {
-      // A renewal that stands before it in the log was acknowledged: it wins, however late it was.
+      // A renewal earlier in the log was acknowledged, so it overrides the expiry, however late it was.
       const lease = leases.at(command);
       return lease === null ? missing(command.id) : yield* revoke(keys, lease, pace);
     }
@@ -37,7 +37,7 @@ export function* applyLease(keys: KeySpace, command: LeaseCommand, pace: Pace): 
   }
 }
 
-/** Deletes the keys of a lease in one revision, in the order of their bytes, and the lease with them. */
+/** Deletes a lease and its keys, in byte order and in one revision. */
 function* revoke(keys: KeySpace, { id, keys: attached }: Lease, pace: Pace): Work<LeaseOutcome> {
   const revision = keys.revision + 1;
   let changed = 0;

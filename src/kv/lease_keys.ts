@@ -1,8 +1,8 @@
-/** The keys attached to one lease, in the order of their bytes. Most leases hold one key, and that one costs no tree. */
+/** The keys attached to one lease, in byte order. Most leases have a single key, which needs no tree. */
 import { compareTexts, newOrderedKeys, type OrderedKeys } from "./memory/mod.ts";
 
 export class LeaseKeys {
-  /** The only key; null: there is none, or {@link many}. */
+  /** The only key; null if there is none or {@link many} is in use. */
   private one: string | null = null;
   private many: OrderedKeys<string> | null = null;
 
@@ -27,20 +27,20 @@ export class LeaseKeys {
     if (this.many?.size === 0) this.many = null;
   }
 
-  /** Deletes keys in their order, all of which are there. */
+  /** Deletes sorted keys, all of which must be present. */
   deleteAll(sorted: readonly string[]): void {
     if (this.many === null) this.one = null;
     else this.many.deleteAll(sorted);
     if (this.many?.size === 0) this.many = null;
   }
 
-  /** Visits the keys from `start` on until `visit` returns false. Changes nothing meanwhile. */
+  /** Visits the keys from `start` on until `visit` returns false. The set must not change meanwhile. */
   visit(start: string, visit: (key: string) => boolean): void {
     if (this.many !== null) this.many.scan({ start, end: null }, visit);
     else if (this.one !== null && this.one >= start) visit(this.one);
   }
 
-  /** The first of them, at most `limit`. */
+  /** The first `limit` keys, or all if there are fewer. */
   first(limit: number): readonly string[] {
     const keys: string[] = [];
     this.visit("", (key) => {

@@ -1,4 +1,4 @@
-/** How questions about leases are answered, with the time that is left by the clock of the leader. */
+/** Serves lease queries. The remaining time comes from the leader's clock. */
 import type { ByteWriter } from "../lib/byte_writer.ts";
 import {
   type LeaseQuery,
@@ -13,13 +13,13 @@ import {
 import type { KeySpace } from "./key_space.ts";
 import type { Lease } from "./leases.ts";
 
-/** Counts the time of leases: the leader. */
+/** Tracks the remaining time of leases on the leader. */
 export interface LeaseClock {
-  /** What is left to a lease that exists; null: this node does not count. Milliseconds. */
+  /** The remaining time of an existing lease, or null if this node does not track it. Milliseconds. */
   remainingMs(id: number): number | null;
 }
 
-/** Stops before the key that would exceed the limit of the query or of answers, but never before the first. */
+/** Stops at the query's limit or the response size limit, but always includes the first key. */
 export function answerLease(keys: KeySpace, query: LeaseQuery, clock: LeaseClock, answers: ByteWriter): void {
   const lease = keys.leases.get(query.id);
   const shown: Uint8Array[] = [];

@@ -1,6 +1,6 @@
 /**
- * The leases with the keys attached to them. Knows how much time was left to each when that was last written to the log,
- * and no clock: each node counts from there (node/lease_keeper.ts), and the leader writes to the log when a lease is over.
+ * The leases and their attached keys. Stores each lease's remaining time as last written to the log, and reads no
+ * clock. Each node counts down from that value (node/lease_keeper.ts), and the leader logs the expiry.
  */
 import { assert } from "../lib/assert.ts";
 import { type LeaseCheckpoint, type LeaseMoment, leasesMax, type EtcdGrant } from "../wire/mod.ts";
@@ -9,36 +9,36 @@ import { newOrderedKeys } from "./memory/mod.ts";
 import { StateHash, hashOfNumbers } from "./state_hash.ts";
 import { LeaseAliases } from "./lease_aliases.ts";
 
-/** What a node must know of a lease to count its time. */
+/** What a node needs to track a lease's remaining time. */
 export interface LeaseTime extends LeaseMoment {
   readonly ttlMs: number;
-  /** What was left of it at the latest renewal or checkpoint. Milliseconds. */
+  /** The remaining time at the latest renewal or checkpoint. Milliseconds. */
   readonly remainingMs: number;
   /** Set for a lease of the etcd API: a new leader counts again from `remainingMs`. */
   readonly restarts?: boolean;
 }
 
-/** All that an image says of a lease; each key names its lease. */
+/** A lease as stored in an image. Its keys are not listed, because each key names its lease. */
 export interface LeaseState extends LeaseTime {
-  /** The number of its grant. */
+  /** The sequence number of its grant. */
   readonly granted: number;
-  /** Whether it was granted by a put, for its key alone: it ends with the last key that leaves it. */
+  /** Whether a put granted the lease for its own key. Such a lease ends when its last key is detached. */
   readonly bound: boolean;
 }
 
-/** Never changed but for its keys: what changes is another lease in its place. */
+/** Immutable except for its keys: an update replaces the object. */
 export interface Lease extends LeaseState {
   readonly keys: LeaseKeys;
 }
 
-/** Told of what happens to leases, while entries are applied. */
+/** Notified of lease events while entries are applied. */
 export interface LeaseListener {
-  /** The whole time of the lease begins now: it was granted or renewed. */
+  /** The lease was granted or renewed, so its full TTL starts now. */
   onBegun(lease: LeaseTime): void;
-  /** Less of its time is left than the log said before. */
+  /** A checkpoint reduced the lease's remaining time. */
   onCheckpoint(lease: LeaseTime): void;
   onEnded(id: number): void;
-  /** All leases are those of an image now. */
+  /** All leases were replaced by those of an image. */
   onReplaced(): void;
 }
 
@@ -49,19 +49,19 @@ export class Leases {
   readonly aliases = new LeaseAliases();
   /** In the order of their grants. */
   private readonly byId = new Map<number, Lease>();
-  /** The numbers of their grants, so that a page begins without a look at the leases before it. */
+  /** The grant numbers, so that a page can start without scanning the earlier leases. */
   private readonly grants = newOrderedKeys<number>((a, b) => a - b);
-  /** The ids that clients chose, by those numbers; any other lease has the number of its grant as its id. */
+  /** Client-chosen ids by grant number. Any other lease uses its grant number as its id. */
   private readonly chosenIds = new Map<number, number>();
   private readonly hash = new StateHash();
-  /** How many grants and renewals there were, each of which has a number. */
+  /** The number of grants and renewals so far, which is the source of their sequence numbers. */
   private counted = 0;
-  /** Bound leases that lost their last key in the command that is under way. */
+  /** Bound leases that lost their last key during the current command. */
   private readonly emptied: number[] = [];
-  /** The keys of leases that an image has not shown yet. */
+  /** During a restore, the keys of leases that have not been read yet. */
   private readonly unclaimed = new Map<number, LeaseKeys>();
 
-  /** `max`: how many leases there may be. */
+  /** `max` is the maximum number of leases. */
   constructor(private readonly max = leasesMax) {}
 
   get size(): number {
@@ -80,7 +80,7 @@ export class Leases {
     return this.byId.values();
   }
 
-  /** Grants a lease; id 0 stands for a new one, which the store chooses. */
+  /** Grants a lease. With id 0 the store chooses the id. */
   grant(wanted: {
     readonly id: number;
     readonly ttlMs: number;
@@ -112,7 +112,7 @@ export class Leases {
     return lease;
   }
 
-  /** Begins its time anew; null where there is no such lease. */
+  /** Restarts the lease's TTL. Returns null if the lease does not exist. */
   renew(id: number): Lease | null {
     const lease = this.byId.get(id);
     if (lease === undefined) return null;
@@ -122,7 +122,7 @@ export class Leases {
     return renewed;
   }
 
-  /** Takes in what is left to a lease, unless it was renewed since. A checkpoint never gives time. */
+  /** Records the remaining time, unless the lease was renewed since. A checkpoint never extends a lease. */
   checkpoint({ id, renewal, remainingMs }: LeaseCheckpoint): void {
     const lease = this.byId.get(id);
     if (lease?.renewal !== renewal || remainingMs >= lease.remainingMs) return;
@@ -165,8 +165,8 @@ export class Leases {
   }
 
   /**
-   * To be called at the end of each command until it returns false: ends the bound leases without a key, at most `limit`. Not
-   * before, because the command may put one. Returns whether some are left.
+   * Ends up to `limit` bound leases that have no keys, and returns whether more remain. Call it at the end of each
+   * command until it returns false, and no earlier, because the command may still attach a key.
    */
   endEmptied(limit: number): boolean {
     const { emptied } = this;
@@ -178,7 +178,7 @@ export class Leases {
     return emptied.length > 0;
   }
 
-  /** At most `limit` leases in the order of their grants, those after grant number `after`, and whether there are more. */
+  /** Up to `limit` leases after grant number `after`, in grant order, and whether there are more. */
   page(after: number, limit: number): { readonly leases: readonly Lease[]; readonly more: boolean } {
     const leases: Lease[] = [];
     let more = false;
@@ -192,19 +192,19 @@ export class Leases {
     return { leases, more };
   }
 
-  /** All leases as an image has them, whatever changes later: references, which are copied. */
+  /** A point-in-time list of all leases for an image. Only the references are copied. */
   items(): readonly LeaseState[] {
     return [...this.byId.values()];
   }
 
-  /** Takes in a key of an image, whose lease comes later. */
+  /** Records a key from an image; its lease is restored later. */
   restoreKey(id: number, key: string): void {
     let keys = this.unclaimed.get(id);
     if (keys === undefined) this.unclaimed.set(id, (keys = new LeaseKeys()));
     keys.add(key);
   }
 
-  /** Takes in a lease of an image, after its keys. Returns false where no store can have it. */
+  /** Restores a lease from an image, after its keys. Returns false if the lease is invalid. */
   restore(state: LeaseState): boolean {
     const { id, ttlMs, remainingMs, renewal, granted, bound, restarts = false } = state;
     const keys = this.unclaimed.get(id) ?? new LeaseKeys();
@@ -221,12 +221,12 @@ export class Leases {
     return this.unclaimed.size === 0;
   }
 
-  /** Everything that decides what will be answered and deleted, as numbers for a hash: none as long as no lease was granted. */
+  /** The lease state's contribution to the state hash. Empty until the first grant. */
   hashNumbers(): readonly number[] {
     return this.counted === 0 ? [] : [...this.hash.numbers(), this.counted];
   }
 
-  /** What {@link hashNumbers} must be, computed anew: slow, to check it. */
+  /** Recomputes {@link hashNumbers} from scratch. Slow; for verification. */
   recomputeHashNumbers(): readonly number[] {
     const hash = new StateHash();
     for (const lease of this.byId.values()) hash.add(hashOf(lease));
@@ -241,7 +241,7 @@ export class Leases {
     this.hash.add(hashOf(lease));
   }
 
-  /** Keeps its place in the order of grants. */
+  /** The lease keeps its position in grant order. */
   private replace(before: Lease, after: Lease): void {
     this.byId.set(after.id, after);
     this.hash.subtract(hashOf(before));

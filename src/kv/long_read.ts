@@ -1,6 +1,7 @@
 /**
- * Reads that take several calls. A listing at an old revision passes over every key that was created or deleted since, which may
- * be millions; between two calls entries may be applied. All queries of a request are still answered from one state, by the last call.
+ * A read that spans several calls. A listing at an old revision must skip every key created or deleted since, possibly
+ * millions, and entries may be applied between calls. The last call still serves all queries of the request from a
+ * single state.
  */
 import type { RangeQuery } from "../wire/mod.ts";
 import { RangePage } from "./range_page.ts";
@@ -9,12 +10,12 @@ import { Pace } from "./work.ts";
 
 export class LongRead {
   private readonly pace = new Pace();
-  /** What listings at old revisions show, by the places of their queries in the request. */
+  /** The pages of listings at old revisions, by the offset of their query in the request. */
   private readonly pages = new Map<number, RangePage>();
-  /** The one of them that is not complete. */
+  /** The page that is still incomplete. */
   private open: { readonly page: RangePage; readonly revision: number } | null = null;
 
-  /** Begins the first call, which may pass over about `keysMax` keys. `table` is that of the store: pages say nothing about another. */
+  /** Starts the first call, which may skip about `keysMax` keys. The pages are valid only for this `table`. */
   constructor(
     readonly table: ReadableKeys["table"],
     keysMax: number,
@@ -22,17 +23,17 @@ export class LongRead {
     this.pace.begin(keysMax);
   }
 
-  /** Begins another call. Returns whether the queries can be answered, from the first on. */
+  /** Starts another call. Returns whether the queries can now be served, starting again from the first. */
   resume(keys: ReadableKeys, keysMax: number): boolean {
     const { open, pace } = this;
     pace.begin(keysMax);
-    // A revision that was compacted meanwhile gets an answer that says so.
+    // A revision that was compacted meanwhile gets the "compacted" response.
     if (open !== null && open.revision >= keys.history.compactedRevision && !open.page.find(keys, pace)) return false;
     this.open = null;
     return true;
   }
 
-  /** The page that the query at `place` asks for; null if it takes another call. */
+  /** The page for the query at offset `place`, or null if it needs another call. */
   page(place: number, query: RangeQuery, keys: ReadableKeys): RangePage | null {
     const page = this.pages.get(place) ?? new RangePage(query);
     const isComplete = page.find(keys, this.pace);

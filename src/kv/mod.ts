@@ -1,24 +1,24 @@
 /**
  * The store that entries are applied to, file by file:
  *
- *     store.ts            applies entries and answers queries; state_machine.ts is the interface that nodes see of it
- *     application.ts      the commands of one entry, one after another; work.ts: heavy ones in slices
- *     commands.ts         what puts, deletes and the others do; range_delete.ts, txn.ts, lease_commands.ts: the longer ones
- *     queries.ts          gets and the versions of a key; range_page.ts: listings; changes.ts: watches; lease_queries.ts
- *     long_read.ts        listings that pass over many keys, found in several steps
+ *     store.ts            applies entries and serves queries; state_machine.ts is its interface
+ *     application.ts      the commands of one entry, in order; work.ts: slicing of expensive commands
+ *     commands.ts         the semantics of each command, with range_delete.ts, txn.ts and lease_commands.ts
+ *     queries.ts          gets and key history; range_page.ts: listings; changes.ts: watches; lease_queries.ts
+ *     long_read.ts        listings that skip many keys, collected in several steps
  *     range_cursor.ts     ranges of any size, read in place
  *     store_before.ts     what queries see while an entry is applied in slices; keys_before.ts: its keys
  *
- *     store_state.ts      all that is remembered, in parts:
- *     key_space.ts          keys with their versions, of which history.ts keeps the changes in order
+ *     store_state.ts      the replicated state, which consists of:
+ *     key_space.ts          keys with their versions; history.ts keeps the changes in order
  *     leases.ts             leases with the keys attached to them
- *     sessions.ts           answers to requests with an id
+ *     sessions.ts           responses to requests with an id
  *     spaces.ts             the directory of spaces
  *     records.ts            cluster records
- *     state_hash.ts       a hash over all of it, by which nodes are compared
+ *     state_hash.ts       a hash over all of it, used to compare nodes
  *
- *     memory/             how keys, versions and values lie in memory, with the layout on one page
- *     views/              keys and history as they were, while an image is written
+ *     memory/             the memory layout of keys, versions and values
+ *     views/              point-in-time views of keys and history, for writing images
  *     images/             the whole state as bytes, for snapshots
  */
 export type { ImportedLease, ImportedVersion } from "./imported_state.ts";

@@ -1,4 +1,4 @@
-/** How gets and the history of a key are answered, from the latest versions of keys or from older ones. */
+/** Serves gets and key history queries, at the current revision or an older one. */
 import type { ByteWriter } from "../lib/byte_writer.ts";
 import { successor } from "../lib/key_order.ts";
 import type { CountQuery, GetQuery, HistoryQuery, KeyState } from "../wire/mod.ts";
@@ -21,7 +21,7 @@ export function answerGet(keys: ReadableKeys, query: GetQuery, answers: ByteWrit
     writeGetAnswer(answers, revision, keys.show(keys.findAt(query.key, query.revision)));
 }
 
-/** Stops before the item that would exceed the limit of the query or of answers, but never before the first. */
+/** Stops at the query's limit or the response size limit, but always includes the first item. */
 export function answerHistory(keys: ReadableKeys, query: HistoryQuery, answers: ByteWriter): void {
   const { below, limit } = query;
   const { compactedRevision } = keys.history;
@@ -33,7 +33,7 @@ export function answerHistory(keys: ReadableKeys, query: HistoryQuery, answers: 
   let row = below === null ? newest : versions.at(newest, below - 1);
   for (; row !== noRow; row = versions.rows.previous(row)) {
     const state = versions.state(row);
-    if (state.version === 0 && state.modRevision <= compactedRevision) break; // no revision that can be read shows it
+    if (state.version === 0 && state.modRevision <= compactedRevision) break; // invisible at any readable revision
     bytes += historyItemBytes(state.value.length);
     more = shown.length === limit || (shown.length > 0 && bytes > rangeAnswerBytesMax);
     if (more) break;
@@ -42,7 +42,7 @@ export function answerHistory(keys: ReadableKeys, query: HistoryQuery, answers: 
   writeHistoryAnswer(answers, { revision: keys.revision, compactedRevision, more, versions: shown });
 }
 
-/** Counts the keys of a range, or the first of them. Returns whether there are more. */
+/** Counts the keys of a range, or of its first part. Returns whether more remain to be counted. */
 export function answerCount(keys: ReadableKeys, query: CountQuery, answers: ByteWriter): boolean {
   const revision = query.revision ?? keys.revision;
   if (!isReadable(keys, revision, answers)) return false;
@@ -65,7 +65,7 @@ export function answerCount(keys: ReadableKeys, query: CountQuery, answers: Byte
   return rest.next !== null;
 }
 
-/** Whether `revision` can be read; writes an answer that says why not. */
+/** Whether `revision` can be read. If not, writes a response with the reason. */
 export function isReadable(keys: ReadableKeys, revision: number, answers: ByteWriter): boolean {
   const { compactedRevision } = keys.history;
   if (revision >= compactedRevision && revision <= keys.revision) return true;

@@ -1,9 +1,9 @@
-/** The delete of a range: all of its keys in one revision, however many turns it takes. */
+/** Deletes a range: all its keys in one revision, however many slices that takes. */
 import type { KeyRange } from "../wire/mod.ts";
 import type { KeySpace } from "./key_space.ts";
 import type { Pace, Work } from "./work.ts";
 
-/** Returns how many keys were deleted. `begin` names the revision once there is one to delete. */
+/** Returns the number of deleted keys. `begin` supplies the revision, and is called only if there are keys. */
 export function* deleteRange(keys: KeySpace, range: KeyRange, begin: () => number, pace: Pace): Work<number> {
   for (let deleted = 0; ;) {
     const { room } = pace;

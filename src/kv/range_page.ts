@@ -1,6 +1,6 @@
 /**
- * One page of a listing, and how it is found. A listing at an old revision passes over every key that was created or deleted
- * since, which may be millions: so it is found in steps, between which entries may be applied.
+ * Collects one page of a listing. A listing at an old revision must skip every key created or deleted since, possibly
+ * millions, so the page is collected in steps. Entries may be applied between steps.
  */
 import type { ByteWriter } from "../lib/byte_writer.ts";
 import { successor } from "../lib/key_order.ts";
@@ -10,9 +10,9 @@ import type { ReadableKeys } from "./readable_keys.ts";
 import type { Pace } from "./work.ts";
 
 export class RangePage {
-  /** The versions that it shows. */
+  /** The versions on the page. */
   private readonly rows: Row[] = [];
-  /** What they take in the answer. */
+  /** Their size in the response. */
   private bytes = 0;
   private isFull = false;
   /** The first key that was not visited; null once the page is complete. */
@@ -32,8 +32,9 @@ export class RangePage {
   }
 
   /**
-   * Goes on until the page is complete, or `pace` says that enough keys were passed over that do not exist at its revision. Returns
-   * whether it is complete. `keys` may have changed since the last step, but the revision must still be readable.
+   * Scans until the page is complete or `pace` runs out; only keys that do not exist at the revision count against
+   * `pace`. Returns whether the page is complete. `keys` may have changed since the last step, but the revision must
+   * still be readable.
    */
   find(keys: ReadableKeys, pace: Pace | null): boolean {
     const { query, next: start } = this;
@@ -50,7 +51,7 @@ export class RangePage {
     return this.isComplete;
   }
 
-  /** Ends before the item that would exceed the limit of the query or of answers, but never before the first. */
+  /** Stops at the query's limit or the response size limit, but always includes the first item. */
   private add({ table, versions }: ReadableKeys, key: KeyNumber, row: Row): boolean {
     const { rows, query } = this;
     const valueLength = query.keysOnly ? 0 : versions.rows.length(row);

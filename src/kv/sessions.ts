@@ -1,7 +1,8 @@
 /**
- * The answers to requests that have a name, so that one that arrives again is answered and not carried out again (rule C1).
- * They are forgotten in the order in which they came, by count and bytes alone, so that all nodes forget the same. What
- * was forgotten is refused: a session that began no later than one that is gone, and is not known, may have been there.
+ * Stores the responses to requests with an id, so that a retry gets the same response and is not applied again (rule
+ * C1). Responses are evicted in arrival order, by count and size alone, so that all nodes evict the same ones. A
+ * request that may have been evicted is rejected. This includes any unknown session that began no later than an evicted
+ * session.
  */
 import { crc32 } from "../lib/checksum.ts";
 import { RingQueue } from "../lib/ring_queue.ts";
@@ -10,13 +11,13 @@ import { hashOfNumbers, StateHash } from "./state_hash.ts";
 
 export type Remembered =
   | { readonly kind: "answered"; readonly answer: Uint8Array }
-  /** It never took effect here, and may now. */
+  /** The request was never applied and may be applied now. */
   | { readonly kind: "new" }
-  /** It may have taken effect, and its answer is forgotten. */
+  /** The request may have been applied, and its response was evicted. */
   | { readonly kind: "expired" };
 
 export interface SessionLimits {
-  /** How many answers are kept. */
+  /** How many responses are kept. */
   readonly answersMax: number;
   /** How much memory they may take. Bytes. */
   readonly bytesMax: number;
@@ -26,36 +27,36 @@ interface Session {
   readonly name: string;
   readonly checksum: number;
   readonly born: number;
-  /** Every request up to this number whose answer is not there is expired. */
+  /** A request up to this sequence number is expired unless its response is still stored. */
   forgotten: number;
   readonly answers: Map<number, Uint8Array>;
 }
 
-/** An answer in the order in which it was saved. */
+/** A response in the eviction queue. */
 interface Saved {
   readonly session: Session;
   readonly seq: number;
   readonly answer: Uint8Array;
 }
 
-/** An answer with all that an image says of it. */
+/** A response as stored in an image. */
 export interface SessionItem extends RequestId {
   readonly forgotten: number;
   readonly answer: Uint8Array;
 }
 
-/** What an answer takes in memory besides its bytes. */
+/** The memory overhead of a stored response. */
 const answerOverheadBytes = 200;
 
 export class Sessions {
-  /** Those that have an answer. */
+  /** The sessions that have at least one stored response. */
   private readonly sessions = new Map<string, Session>();
   private readonly queue = new RingQueue<Saved>();
   private readonly hash = new StateHash();
   private bytes = 0;
-  /** A session that is not known and was born before this index is expired. */
+  /** An unknown session that began before this index is expired. */
   private bornMin = 0;
-  /** How many answers were ever saved. */
+  /** How many responses were ever saved. */
   private savedCount = 0;
 
   get floor(): number {
@@ -67,8 +68,8 @@ export class Sessions {
   }
 
   /**
-   * The id under which the response to `request` is stored. The first user of an id takes the id itself, so a retry finds
-   * it even if authentication or the feature level changed in between. Any other user gets a private id.
+   * The id under which the response to `request` is stored. The first user of an id takes the id itself, so a retry
+   * finds it even if authentication or the feature level changed in between. Any other user gets a private id.
    */
   idOf({ born, session, seq, origin }: Once): RequestId {
     const shared = { born, session, seq };
@@ -88,12 +89,12 @@ export class Sessions {
     return id.seq <= session.forgotten ? { kind: "expired" } : { kind: "new" };
   }
 
-  /** Keeps the answer to a request that is new, and takes it over. {@link forgetBeyond} follows. */
+  /** Stores the response to a new request and takes ownership of it. Call {@link forgetBeyond} afterwards. */
   save(id: RequestId, answer: Uint8Array): void {
     this.add({ ...id, answer, forgotten: 0 });
   }
 
-  /** Forgets the oldest answers beyond `limits`, at most `count`. Returns whether some are left that are to be forgotten. */
+  /** Evicts up to `count` of the oldest responses that exceed the limits. Returns whether more must be evicted. */
   forgetBeyond({ answersMax, bytesMax }: SessionLimits, count: number): boolean {
     const { queue } = this;
     const isBeyond = (): boolean => queue.length > answersMax || (this.bytes > bytesMax && queue.length > 1);
@@ -134,7 +135,7 @@ export class Sessions {
     this.bornMin = Math.max(this.bornMin, session.born + 1);
   }
 
-  /** All answers as they are now, in their order, whatever changes later. */
+  /** A point-in-time list of all responses, in order. */
   items(): readonly SessionItem[] {
     return Array.from({ length: this.queue.length }, (_, at) => {
       const { session, seq, answer } = this.queue.at(at);
@@ -143,7 +144,7 @@ export class Sessions {
     });
   }
 
-  /** Takes in the items of an image; {@link restoreCounts} ends it. */
+  /** Restores an item from an image. Call {@link restoreCounts} after the last one. */
   restore(item: SessionItem): void {
     this.add(item);
   }
@@ -153,7 +154,7 @@ export class Sessions {
     this.savedCount = counts.saved;
   }
 
-  /** Everything that decides what will be answered and forgotten, as numbers for a hash. */
+  /** The contribution to the state hash: everything that determines future responses and evictions. */
   hashNumbers(): readonly number[] {
     return [...this.hash.numbers(), this.bornMin, this.savedCount];
   }

@@ -1,6 +1,6 @@
 /**
- * The directory of a cluster: its spaces besides `default`, in whose store it stands. A value that is never changed: each change
- * makes another directory, with the next revision.
+ * The directory of a cluster's spaces other than `default`, stored in the `default` space's store. It is immutable:
+ * each change produces a new directory with the next revision.
  */
 import { unreachable } from "../lib/assert.ts";
 import type { ByteReader } from "../lib/byte_reader.ts";
@@ -10,21 +10,24 @@ import { CorruptError } from "../lib/errors.ts";
 import type { GroupId, NodeId } from "../raft/mod.ts";
 import { defaultSpace, readSpace, type Space, type SpaceChange, type SpaceProblem, writeSpace } from "../wire/mod.ts";
 
-/** Each costs every node that hosts it memory, a log and a store. Every node must agree, for it decides which changes take effect. */
+/**
+ * Each space costs its hosts memory, a log and a store. The limit decides which changes take effect, so it must be the
+ * same on every node.
+ */
 export const spacesMax = 4_000;
 
 export class Spaces {
   static readonly none = new Spaces(0, 1, []);
 
-  /** Made when they are first asked for. */
+  /** Built lazily. */
   private ids: ReadonlyMap<GroupId, Space> | undefined;
   private names: ReadonlyMap<string, Space> | undefined;
   private checksum: number | undefined;
 
   private constructor(
-    /** Rises by one with each change. */
+    /** Increases by one with each change. */
     readonly revision: number,
-    /** Of the space that is made next: ids rise, so one below it that is not listed was removed. */
+    /** The id of the next space. Ids only increase, so a lower id that is not listed was removed. */
     readonly nextId: GroupId,
     /** In the order of their ids. */
     readonly list: readonly Space[],
@@ -40,12 +43,12 @@ export class Spaces {
     return this.ids.get(id) ?? null;
   }
 
-  /** Whether there was a space with this id, which never comes back. */
+  /** Whether the space with this id was removed. Ids are never reused. */
   wasRemoved(id: GroupId): boolean {
     return id > 0 && id < this.nextId && this.byId(id) === null;
   }
 
-  /** The directory after `change`, or why that cannot be made. */
+  /** The directory after `change`, or the reason why the change is rejected. */
   after(change: SpaceChange): Spaces | SpaceProblem {
     const { nextId, list } = this;
     const revision = this.revision + 1;
@@ -78,7 +81,7 @@ export class Spaces {
     }
   }
 
-  /** What a new cluster of `founders` takes over: the spaces that `isKept` names, which all of it has. */
+  /** The directory for a new cluster of `founders`: the spaces that `isKept` selects, each hosted by all nodes. */
   refounded(founders: readonly NodeId[], isKept: (space: Space) => boolean): Spaces {
     if (this.list.length === 0) return this;
     const list = this.list.filter(isKept).map((space) => ({ ...space, founders, voters: null }));
@@ -111,7 +114,7 @@ export class Spaces {
     return revision === 0 ? Spaces.none : new Spaces(revision, nextId, list);
   }
 
-  /** All of it as numbers for a hash: none as long as there never was a space. */
+  /** The contribution to the state hash. Empty until the first space is created. */
   hashNumbers(): readonly number[] {
     return this.revision === 0 ? [] : [this.revision, (this.checksum ??= crc32(this.encode()))];
   }

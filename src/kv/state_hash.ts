@@ -1,19 +1,18 @@
 /**
- * A hash of everything the store holds, kept up to date at the cost of the change alone: the sum, over all keys, of
- * a hash of each version of it. A sum does not care for order, so two stores that came to the same state by different ways
- * agree, and a record is taken out by subtracting what it added. Finds faults and bugs, not forgery: a value that
- * changed without its revision is missed once in 2^32 times.
+ * An incremental hash of the store's contents: the sum of the hashes of all versions of all keys. A sum is independent
+ * of order, so stores that reach the same state by different paths agree, and a record is removed by subtraction. It
+ * detects faults and bugs, not tampering: a value that changed without its revision is missed once in 2^32 times.
  */
 import { crc32 } from "../lib/checksum.ts";
 import type { KeyState } from "../wire/mod.ts";
 
-/** 64 bits as two 32-bit integers, each made of all that the record says, with another seed. */
+/** 64 bits as two 32-bit integers. Each covers the whole record, with a different seed. */
 export interface RecordHash {
   readonly hashHigh: number;
   readonly hashLow: number;
 }
 
-/** What sets the two halves apart. */
+/** The seeds of the two halves. */
 const highSeed = 0x2545f491;
 const lowSeed = 0x1b873593;
 
@@ -36,7 +35,7 @@ export class StateHash {
     return [this.high, this.low];
   }
 
-  /** A hash of its own: over the records, and over `numbers` in their order. */
+  /** Returns a new hash that covers the records and then `numbers`, in order. */
   with(numbers: readonly number[]): StateHash {
     const hash = new StateHash();
     hash.high = numbers.reduce(mixNumber, this.high);
@@ -58,7 +57,7 @@ export function recordHash(keyChecksum: number, state: KeyState): RecordHash {
   return hashed;
 }
 
-/** The numbers of a record, and its hash. */
+/** The metadata of a record, and its hash. */
 interface Stamped extends Omit<KeyState, "value"> {
   hashHigh: number;
   hashLow: number;
@@ -80,12 +79,12 @@ function mixState(hash: number, state: Omit<KeyState, "value">): number {
   return mixNumber(mixNumber(stamped, state.version), state.lease);
 }
 
-/** Takes all 53 bits of `value` in. */
+/** Mixes in all 53 bits of `value`. */
 function mixNumber(hash: number, value: number): number {
   return mix(mix(hash, value), value / 0x1_0000_0000);
 }
 
-/** One step over a 32-bit word: different hashes stay different, and different words make different hashes. */
+/** Mixes in one 32-bit word. The step is injective in `hash` and in `word`. */
 function mix(hash: number, word: number): number {
   const product = Math.imul(hash ^ word, 0x9e3779b1);
   return product ^ (product >>> 15);

@@ -1,4 +1,4 @@
-/** The port between a replicated log and what it means: a deterministic machine that entries are applied to. */
+/** The interface of the deterministic state machine to which the entries of the replicated log are applied. */
 import type { Rules } from "../auth/rules.ts";
 import type { ByteWriter } from "../lib/byte_writer.ts";
 import type { Entry, Index } from "../raft/mod.ts";
@@ -13,32 +13,38 @@ import type { Spaces } from "./spaces.ts";
 export type { ImageSink, ImageSource };
 
 export interface ReadOptions {
-  /** Says what is left to leases; null: this node does not know, because it does not lead. */
+  /** Reports the remaining time of leases; null if this node is not the leader. */
   readonly clock: LeaseClock | null;
-  /** A few small queries can ask for gigabytes. Bytes. */
+  /** Limits the total response size, because a few small queries can request gigabytes. Bytes. */
   readonly answersBytesMax: number;
-  /** Called with the revision at which a listing goes on: with its next page, or with the rest of a page that takes several calls. */
+  /**
+   * Called with the revision at which a listing will continue, either with its next page or with the rest of a page
+   * that takes several calls.
+   */
   readonly onPage?: (revision: number) => void;
-  /** How many keys one call may pass over that the listings do not show; without it, all. */
+  /** How many keys one call may skip in listings; unlimited by default. */
   readonly keysMax?: number;
-  /** What the call before returned for the same queries, which have not changed. */
+  /** The result of the previous call for the same, unchanged queries. */
   readonly begun?: LongRead | null;
 }
 
 /**
- * `needsClock`: one asks how much time is left, and no clock was given. `tooLarge`: the answers exceed their limit. `unsettled`: one asks for
- * what the entry that is being applied is about to change, and is to be asked again after it. A {@link LongRead}: they take another
- * call, to which it is given. In all cases some answers may be there already, and count for nothing.
+ * The outcome of a read. Except with `answered`, any responses already written must be discarded.
+ *
+ * - `needsClock`: a query needs a lease's remaining time, and no clock was given.
+ * - `tooLarge`: the responses exceed their limit.
+ * - `unsettled`: a query reads data that the entry being applied is changing. Retry after that entry.
+ * - A {@link LongRead}: the read needs another call, to which this value must be passed.
  */
 export type ReadEnd = "answered" | "needsClock" | "tooLarge" | "unsettled" | LongRead;
 
 /** Bytes. */
 export interface StoreMemory {
-  /** What the keys that exist have, with their values: what a quota is about. */
+  /** The live keys and their values. Quotas apply to this figure. */
   readonly data: number;
-  /** For the values of all versions that can be read. */
+  /** The values of all readable versions. */
   readonly values: number;
-  /** For the versions that are not the newest of their key, with about 84 for each besides its value. */
+  /** The superseded versions, each counted as its value plus about 84 bytes. */
   readonly history: number;
   /** The buffer of key names, including deleted names that have not been removed yet. It cannot exceed 2 GiB. */
   readonly names: number;
@@ -51,30 +57,33 @@ export interface StateMachine {
    */
   apply(entry: Entry, results: ByteWriter | null): void;
   /**
-   * The same in slices, each of which touches about `keysMax` keys: to be called with the same entry until it returns true.
-   * Until then everything here shows the state before the entry, and only its last slice needs `results` to be read.
+   * Like {@link apply}, in slices of about `keysMax` keys. Call it with the same entry until it returns true. Until
+   * then this interface exposes the state before the entry. `results` need only be read after the last slice.
    */
   applySlice(entry: Entry, results: ByteWriter | null, keysMax: number): boolean;
-  /** Whether a part of an entry is applied, and the rest is not. */
+  /** Whether an entry is partly applied. */
   readonly isApplying: boolean;
-  /** The last index applied; moves with the state it describes, never apart from it (rule P14). */
+  /** The last applied index. It changes atomically with the state (rule P14). */
   readonly appliedIndex: Index;
-  /** 1 when empty; rises by one with each command that changes something. */
+  /** 1 when empty; increases by one with each command that changes a key. */
   readonly revision: number;
   readonly keyCount: number;
-  /** The level that the cluster has agreed on: what older builds cannot read may be written up to there (src/wire/level.ts). */
+  /**
+   * The cluster's agreed feature level. Data up to this level may be written even if older builds cannot read it
+   * (src/wire/level.ts).
+   */
   readonly level: number;
-  /** Who may do what, as of {@link appliedIndex}. */
+  /** The access rules as of {@link appliedIndex}. */
   readonly rules: Rules;
-  /** The directory, as of {@link appliedIndex}: none in all groups but that of `default`. */
+  /** The space directory as of {@link appliedIndex}. Empty in all groups except that of `default`. */
   readonly spaces: Spaces;
   /** The cluster records as of {@link appliedIndex}. Empty in all groups except that of `default`. */
   readonly records: Records;
-  /** The memory that it takes, as far as it counts that. */
+  /** The memory usage that the store tracks. */
   readonly memory: StoreMemory;
   /**
-   * Answers `queries`, which lie back to back, by appending their answers to `answers`, and says whether it has answered them
-   * all. Changes nothing. Throws {@link CorruptError} when they are none.
+   * Serves the concatenated `queries`, appends their responses to `answers`, and reports whether all were served.
+   * Changes no state. Throws {@link CorruptError} if the queries are malformed.
    */
   read(queries: Uint8Array, answers: ByteWriter, options: ReadOptions): ReadEnd;
   /** Opens a cursor, which the caller closes. Null if the revision has not been applied yet. */
@@ -86,24 +95,25 @@ export interface StateMachine {
   /** The revision up to which the leader should propose to compact; null: nothing to do. */
   readonly compactionDue: number | null;
   /**
-   * The same while clients read at `held` and later revisions, which stay until the history takes four times the memory that the
-   * settings allow it.
+   * Like {@link compactionDue}, while clients are reading at `held` and later revisions. Those revisions are retained
+   * until the history reaches four times its configured memory limit.
    */
   compactionDueBefore(held: number): number | null;
-  /** Every lease, with what the log says about its time. Nothing may change meanwhile. */
+  /** Every lease, with its remaining time according to the log. Leases must not change during the iteration. */
   leases(): Iterable<LeaseTime>;
-  /** Tells `listener` of leases from now on; the one before hears no more. */
+  /** Sets the listener for lease events, replacing the previous one. */
   listenToLeases(listener: LeaseListener): void;
   /** Equal on all nodes that have applied the same index: 16 hexadecimal digits. */
   stateHash(): string;
   /**
-   * Opens an image of the whole state at {@link appliedIndex}, at once, whatever its size, unless {@link isApplying}; entries may be applied while it
-   * is read. Several may be open. Each takes memory for what changes until it is read to its end or closed.
+   * Opens an image of the whole state at {@link appliedIndex}. Returns immediately, whatever the size of the state. Not
+   * allowed while {@link isApplying}. Entries may be applied while the image is read, and several images may be open.
+   * Each retains replaced data until it is fully read or closed.
    */
   image(): ImageSource;
   /**
-   * Begins to replace the whole state by an image taken at `appliedIndex`, not before the index applied here. Until
-   * {@link ImageSink.finish} nothing changes, and an attempt may be given up without a call.
+   * Starts replacing the whole state with an image taken at `appliedIndex`, which must not be below the current applied
+   * index. Nothing changes until {@link ImageSink.finish}, and an attempt can be abandoned without cleanup.
    */
   restore(appliedIndex: Index): ImageSink;
 }

@@ -35,10 +35,13 @@ import type { Spaces } from "./spaces.ts";
 import { StoreState } from "./store_state.ts";
 import { Pace } from "./work.ts";
 
-/** How many times the memory that the settings allow the history may take for clients that read page by page. */
+/** The factor by which the history may exceed its memory limit while clients are paginating. */
 const heldBytesFactor = 4;
 
-/** How far beyond a limit the history may grow: this share of it, and no further than the most. Requests wait for a compaction, so it must not grow too large. */
+/**
+ * The history may exceed a limit by this share, capped at the maximums below. Requests wait for a compaction, so a
+ * compaction must stay small.
+ */
 const excessShare = 1 / 10;
 const excessRevisionsMax = 1000;
 const excessBytesMax = 4 * 1024 * 1024;
@@ -46,14 +49,14 @@ const excessBytesMax = 4 * 1024 * 1024;
 export class Store implements StateMachine {
   private state: StoreState;
   private readonly result = newResult();
-  /** Filled in anew for each request. */
+  /** Reused for each request. */
   private readonly gets = new KeyBatch();
   private lastApplied: Index = 0;
   private leaseListener: LeaseListener | null = null;
-  /** The entry of which a part is applied, and what shows until the rest is, too; null between entries. */
+  /** The partly applied entry and the state that is visible until it finishes; null between entries. */
   private underWay: { readonly application: Application; readonly before: StoreBefore } | null = null;
 
-  /** `hashSeed` is for where keys lie in memory, and nothing else: a secret keeps others from making all of them meet in one place. */
+  /** `hashSeed` affects only the placement of keys in the hash table. A secret seed prevents hash flooding. */
   constructor(private readonly hashSeed = 0) {
     this.state = new StoreState(hashSeed);
   }
@@ -70,7 +73,7 @@ export class Store implements StateMachine {
     return this.lastApplied;
   }
 
-  /** 1 for the empty store; rises by one with each command that changes a key. */
+  /** 1 for the empty store; increases by one with each command that changes a key. */
   get revision(): number {
     return this.underWay === null ? this.state.keys.revision : this.underWay.before.mark.revision;
   }
@@ -108,7 +111,7 @@ export class Store implements StateMachine {
     return { data: dataBytes, values: versions.heldBytes, history: history.bytes, names: table.keyBytesHeld };
   }
 
-  /** Throws {@link CorruptError}, naming the index, before anything of a damaged entry is applied. */
+  /** If the entry is corrupt, throws {@link CorruptError} with its index before applying any of it. */
   apply(entry: Entry, results: ByteWriter | null): void {
     while (!this.applySlice(entry, results, Infinity));
   }
@@ -121,7 +124,7 @@ export class Store implements StateMachine {
         break;
       case "noop":
       case "membership":
-        break; // not ours, but it has an index
+        break; // only advances the applied index
       default:
         unreachable(entry.kind);
     }
@@ -152,7 +155,7 @@ export class Store implements StateMachine {
   read(queries: Uint8Array, answers: ByteWriter, options: ReadOptions): ReadEnd {
     const { clock, answersBytesMax, keysMax = Infinity, begun = null } = options;
     const { keys } = this.state;
-    let long = begun?.table === keys.table ? begun : null; // else a snapshot took the place of what it has read
+    let long = begun?.table === keys.table ? begun : null; // a snapshot install invalidates the partial read
     if (long?.resume(keys, keysMax) === false) return long;
     const query = new QueryCursor(queries);
     for (let more = query.next(); more;) {
@@ -169,7 +172,7 @@ export class Store implements StateMachine {
     return "answered";
   }
 
-  /** Answers the gets that `query` comes to, some at a time. Returns whether it shows another query then. */
+  /** Serves a batch of consecutive gets at the cursor `query`. Returns whether another query follows. */
   private answerGets(query: QueryCursor, answers: ByteWriter): boolean {
     const { gets } = this;
     const { keys } = this.state;
@@ -182,7 +185,7 @@ export class Store implements StateMachine {
     return more;
   }
 
-  /** Answers one query: from the state before the entry that is being applied, if there is one. */
+  /** Serves one query. If an entry is partly applied, uses the state before that entry. */
   private answer(query: QueryCursor, answers: ByteWriter, options: ReadOptions, long: LongRead): ReadEnd {
     const decoded = query.decode();
     const before = this.underWay?.before;
@@ -197,7 +200,7 @@ export class Store implements StateMachine {
         const revision = decoded.revision ?? keys.revision;
         if (!isReadable(keys, revision, answers)) break;
         const page = long.page(query.keyStart, decoded, keys);
-        if (page?.hasMore !== false) options.onPage?.(revision); // the rest of this page is read there, or the next
+        if (page?.hasMore !== false) options.onPage?.(revision); // the listing continues at this revision
         if (page === null) return decoded.revision === null ? "unsettled" : long;
         page.write(keys, answers);
         break;
@@ -246,7 +249,7 @@ export class Store implements StateMachine {
     return growthBy(this.state, commands);
   }
 
-  /** Null, or what its settings allow to be compacted: so much more than the limit that it happens seldom. */
+  /** The revision to compact to, or null. The history must exceed a limit by a margin, so compactions are rare. */
   get compactionDue(): number | null {
     if (this.underWay !== null) return null;
     const { keys, settings } = this.state;
@@ -263,7 +266,7 @@ export class Store implements StateMachine {
     const { keys, settings } = this.state;
     const { compactedRevision, bytes } = keys.history;
     const isHeld = bytes <= heldBytesFactor * settings.history_bytes;
-    if (isHeld && held <= compactedRevision) return null; // without a look at what would be due, which takes time
+    if (isHeld && held <= compactedRevision) return null; // skips the costly computation of the due revision
     const due = this.compactionDue;
     return due === null || !isHeld ? due : Math.min(due, held);
   }
@@ -281,18 +284,18 @@ export class Store implements StateMachine {
     return this.underWay === null ? this.state.hash() : this.underWay.before.mark.stateHash;
   }
 
-  /** What {@link stateHash} must be, computed anew from all keys and values: slow, to check it. */
+  /** Recomputes {@link stateHash} from all keys and values. Slow; for verification. */
   recomputeStateHash(): string {
     return this.state.recomputeHash();
   }
 
-  /** Makes the rules count no more, of a store that no log belongs to yet: the way back in where no password is known. */
+  /** Disables authentication, to recover from lost passwords. Only for a store that has no log yet. */
   liftRules(): void {
     const lifted = this.state.rules.after([{ kind: "disable" }]);
-    if (lifted instanceof Rules) this.state.rules = lifted; // else nothing is enforced
+    if (lifted instanceof Rules) this.state.rules = lifted; // otherwise auth is already off
   }
 
-  /** Replaces the directory of spaces, of a store that no log belongs to yet. */
+  /** Replaces the space directory. Only for a store that has no log yet. */
   replaceSpaces(spaces: Spaces): void {
     this.state.spaces = spaces;
   }
@@ -326,8 +329,8 @@ export class Store implements StateMachine {
       finish: () => {
         const state = restoration.finish();
         assert(appliedIndex >= this.lastApplied, "image older than the store");
-        this.state = state; // with its index, in one step (rule P14)
-        this.underWay = null; // the image holds that entry
+        this.state = state; // atomically with its index (rule P14)
+        this.underWay = null; // the image includes the partly applied entry
         state.keys.leases.listener = this.leaseListener;
         this.lastApplied = appliedIndex;
         this.leaseListener?.onReplaced();
@@ -336,7 +339,7 @@ export class Store implements StateMachine {
   }
 }
 
-/** `limit` and what may go beyond it, which is at most `excessMax`. */
+/** `limit` plus its margin, which is at most `excessMax`. */
 function withExcess(limit: number, excessMax: number): number {
   return limit + Math.min(limit * excessShare, excessMax);
 }

@@ -1,4 +1,4 @@
-/** What a store shows while an entry is applied in slices: the state before it, as one whole. */
+/** The consistent state that a store exposes while an entry is applied in slices: the state before that entry. */
 import { unreachable } from "../lib/assert.ts";
 import type { Query, Settings } from "../wire/mod.ts";
 import { KeysBefore } from "./keys_before.ts";
@@ -7,7 +7,7 @@ import type { Records } from "./records.ts";
 import type { Spaces } from "./spaces.ts";
 import type { StoreState } from "./store_state.ts";
 
-/** What must be noted before an entry changes anything. */
+/** The values to capture before an entry changes anything. */
 export interface StoreMark {
   readonly revision: number;
   readonly compactedRevision: number;
@@ -36,7 +36,10 @@ export class StoreBefore {
     this.keys = new KeysBefore(state.keys, mark);
   }
 
-  /** Whether `query` can be answered before the whole entry is applied: not about leases, which change with it, nor about revisions that it compacts. */
+  /**
+   * Whether `query` can be served while the entry is partly applied. Lease queries cannot, because the entry changes
+   * leases in place, nor can queries for revisions that the entry compacts.
+   */
   canAnswer(query: Query): boolean {
     const { keys } = this;
     switch (query.kind) {

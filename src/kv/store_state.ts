@@ -1,4 +1,4 @@
-/** Everything that the commands of a log come to: what an image holds and the state hash covers. */
+/** The whole replicated state: what an image holds and the state hash covers. */
 import { type Settings, defaultSettings, settingNames } from "../wire/mod.ts";
 import { Rules } from "../auth/rules.ts";
 import { KeySpace } from "./key_space.ts";
@@ -11,33 +11,33 @@ export class StoreState {
   readonly keys: KeySpace;
   readonly sessions = new Sessions();
   settings: Settings = defaultSettings;
-  /** Up to which level older builds are shut out: see src/wire/level.ts. */
+  /** The agreed feature level, which excludes builds that do not support it: see src/wire/level.ts. */
   level = 0;
-  /** Who may do what. */
+  /** The access rules. */
   rules: Rules = Rules.none;
-  /** The directory of spaces: in the group of `default` alone. */
+  /** The space directory: used only in the group of `default`. */
   spaces: Spaces = Spaces.none;
   /** Cluster records: used only in the group of `default`. */
   records: Records = Records.none;
 
-  /** `hashSeed` is for where keys lie in memory, and nothing else. */
+  /** `hashSeed` affects only the placement of keys in the hash table. */
   constructor(hashSeed: number) {
     this.keys = new KeySpace(hashSeed);
   }
 
-  /** Equal wherever the state is: 16 hexadecimal digits. */
+  /** Equal for equal states: 16 hexadecimal digits. */
   hash(): string {
     return this.digest(this.keys.stateHash(), this.keys.leases.hashNumbers());
   }
 
-  /** What {@link hash} must be, computed anew from all keys and values: slow, to check it. */
+  /** Recomputes {@link hash} from all keys and values. Slow; for verification. */
   recomputeHash(): string {
     return this.digest(this.keys.recomputeStateHash(), this.keys.leases.recomputeHashNumbers());
   }
 
   private digest(keys: StateHash, leases: readonly number[]): string {
     const settings = settingNames.map((name) => this.settings[name]);
-    // What older builds do not know is left out as long as there is none, so that they come to the same hash.
+    // State unknown to older builds is omitted while it is empty, so that they compute the same hash.
     const agreed =
       this.level === 0
         ? []

@@ -1,4 +1,4 @@
-/** Transactions: decides by the comparisons, and carries out one branch in one revision. */
+/** Transactions: evaluates the comparisons and applies one branch in one revision. */
 import { assert } from "../lib/assert.ts";
 import { ByteWriter } from "../lib/byte_writer.ts";
 import { successor } from "../lib/key_order.ts";
@@ -20,16 +20,19 @@ import { RangePage } from "./range_page.ts";
 import { noRow, type Row } from "./memory/mod.ts";
 import type { Pace, Work } from "./work.ts";
 
-/** What an answer counts for, which takes as long as so many keys are deleted in. Keys. */
+/** The cost of a query, as the number of key deletions that take about as long. */
 const queryKeys = 1000;
 
-/** A value of so many bytes takes about as long to compare as the rest of a key. */
+/** Comparing this many value bytes costs about as much as the rest of the work for one key. */
 const comparedBytes = 1024;
 
-/** What a transaction did: the part of its result that says more than the revision. */
+/** The outcome of a transaction: the fields of its result other than the revisions. */
 export type TxnOutcome = Pick<CommandResult, "status" | "changed" | "body">;
 
-/** Changes nothing where the branch names a lease that does not exist. Its answers to gets and ranges take at most `answerBytesMax`; the others are left out. */
+/**
+ * Changes nothing if the chosen branch refers to a missing lease. The results of gets and ranges take at most
+ * `answerBytesMax`; results that do not fit are omitted.
+ */
 export function* applyTxn(
   keys: KeySpace,
   bytes: Uint8Array,
@@ -72,11 +75,11 @@ function* allHold(keys: KeySpace, compare: readonly Comparison[], pace: Pace): W
   return true;
 }
 
-/** Whether a comparison holds for every key of `range`; where there is none, for a key that does not exist. */
+/** Whether a comparison holds for every key of `range`. An empty range is compared as a missing key. */
 function* holdsInRange(keys: KeySpace, range: KeyRange, comparison: Comparison, pace: Pace): Work<boolean> {
   const { target, operand } = comparison;
   const effort = typeof operand === "number" ? 1 : 1 + Math.floor(operand.length / comparedBytes);
-  // Above 0 are these numbers of all keys or of none: so it is cheap to ask whether a range has any.
+  // These fields are positive for every live key, so the first key decides. This makes an emptiness test cheap.
   const isDecidedByFirst = operand === 0 && target !== "lease";
   for (let { start } = range; ;) {
     const room = isDecidedByFirst ? 1 : Math.ceil(pace.room / effort);
@@ -91,7 +94,7 @@ function* holdsInRange(keys: KeySpace, range: KeyRange, comparison: Comparison, 
   }
 }
 
-/** Whether a comparison holds for a version of a key. A value that does not exist compares with nothing; its numbers are 0. */
+/** Whether a comparison holds for a version. For a missing key, value comparisons fail and numbers are 0. */
 function holdsFor(keys: KeySpace, row: Row, { target, relation, operand }: Comparison): boolean {
   if (typeof operand !== "number")
     return row !== noRow && isRelated(compareBytes(keys.versions.value(row), operand), relation);
@@ -135,7 +138,7 @@ function compareBytes(a: Uint8Array, b: Uint8Array): number {
   return a.length - b.length;
 }
 
-/** One branch on its way: all that it changes gets the same revision. */
+/** A branch that is being applied. All its changes get the same revision. */
 class Branch {
   changed = 0;
   readonly results = new ByteWriter();
@@ -206,7 +209,7 @@ class Branch {
     this.results.bytes(answer.peek());
   }
 
-  /** The revision of the transaction, which begins with its first change. */
+  /** Returns the transaction's revision. The store moves to it with the first change. */
   private begin(): number {
     this.keys.revision = this.revisionBefore + 1;
     return this.keys.revision;

@@ -1,24 +1,24 @@
 /**
- * Commands whose cost does not follow from their size: how they stop on the way, so that a node hears its peers before
- * they go on. The same steps are taken in the same order however the work is sliced.
+ * Time slicing for commands whose cost is not bounded by their size. They yield so that the node can process peer
+ * messages. The same steps run in the same order however the work is sliced.
  */
 
-/** A piece of work that stops where its slice is over, and goes on from there. */
+/** Work that yields at the end of a slice and resumes from there. */
 export type Work<Result = void> = Generator<undefined, Result, undefined>;
 
-/** What is done with one look at the keys, whatever the slice allows. Keys. */
+/** The most keys that one step handles, however large the slice. */
 const stepKeysMax = 4096;
 
 /** Counts the keys that a slice has touched. */
 export class Pace {
   private left = 0;
 
-  /** Begins a slice of so many keys. */
+  /** Starts a slice with a budget of `keys` keys. */
   begin(keys: number): void {
     this.left = keys;
   }
 
-  /** How many keys the next step may touch: at least one, so that every slice gets further. */
+  /** How many keys the next step may touch: at least one, so that every slice makes progress. */
   get room(): number {
     return Math.max(1, Math.min(this.left, stepKeysMax));
   }

@@ -1,4 +1,4 @@
-/** The image of a store, made slice by slice while the store goes on: see image_codec.ts for its bytes. */
+/** Encodes a store image incrementally while the store keeps applying entries. See image_codec.ts for the format. */
 import { assert } from "../../lib/assert.ts";
 import { ByteWriter } from "../../lib/byte_writer.ts";
 import { crc32 } from "../../lib/checksum.ts";
@@ -30,27 +30,27 @@ import {
 import type { ImageSource } from "../state_machine.ts";
 import type { StoreState } from "../store_state.ts";
 
-/** One section on its way out. */
+/** A section that is being written. */
 interface Section {
   readonly tag: number;
   /** How many items it holds. */
   readonly count: number;
-  /** Appends items until none is left, which it returns, or `isFull` says so. */
+  /** Appends items until none is left or `isFull` returns true. Returns whether the section is complete. */
   readonly write: (writer: ByteWriter, isFull: () => boolean) => boolean;
-  /** Lets go of what it holds; it may be called again. */
+  /** Releases the section's resources. Idempotent. */
   readonly close: () => void;
 }
 
 export class StoreImage implements ImageSource {
   private readonly writer = new ByteWriter();
-  /** What is left, in order; the first is begun where {@link begun} says so. */
+  /** The remaining sections, in order. {@link begun} is set once the first one's header is written. */
   private sections: readonly Section[];
   private begun = false;
   private readonly stateHash: string;
   private readonly itemCount: number;
-  /** How much of what was written was handed out. */
+  /** How many bytes of the buffer have been returned to the caller. */
   private handedOut = 0;
-  /** Of everything that was encoded. */
+  /** The checksum of everything encoded so far. */
   private checksum: number;
   private ended = false;
   private closed = false;
@@ -97,12 +97,12 @@ export class StoreImage implements ImageSource {
     this.closed = true;
   }
 
-  /** Appends whole items to what is left until that is `bytesMax` bytes; more by less than one item. */
+  /** Appends whole items until `bytesMax` bytes are buffered, overshooting by less than one item. */
   private encode(bytesMax: number): void {
     const { writer } = this;
     const rest = writer.peek().subarray(this.handedOut);
     writer.reset();
-    writer.bytes(rest); // moves it to the front: the copy works inside one buffer
+    writer.bytes(rest); // moves the remainder to the front; overlapping copies are safe
     this.handedOut = 0;
     const start = writer.length;
     const isFull = (): boolean => writer.length >= bytesMax;
@@ -111,7 +111,7 @@ export class StoreImage implements ImageSource {
     if (this.ended) writer.u32(this.checksum);
   }
 
-  /** Goes on with the first section that is left, or ends the image. */
+  /** Continues the first remaining section, or ends the image. */
   private encodeSection(isFull: () => boolean): void {
     const { writer } = this;
     const [section] = this.sections;
@@ -208,7 +208,7 @@ function writeLong(writer: ByteWriter, bytes: Uint8Array): void {
   writer.bytes(bytes);
 }
 
-/** A section of items that nothing changes any more. */
+/** A section of immutable items. */
 function listed<Item>(
   tag: number,
   items: readonly Item[],

@@ -1,23 +1,24 @@
 /**
- * The bytes of an image, the whole state of a store at one applied index. The same state has the same bytes on every node
- * (rule S7). Sections follow one another in rising order of their tags, each exactly once; one that is not known is refused,
- * because a state without it would be another state.
+ * The encoding of an image: the whole state of a store at one applied index. Equal states have identical bytes on every
+ * node (rule S7). Sections appear in ascending tag order, each exactly once. An unknown section is rejected, because
+ * skipping it would produce a different state.
  *
  *     image        header, sections, end
  *     header       u32 magic, u32 format, u53 appliedIndex, u53 revision, u53 compactedRevision,
- *                  u53 floor of the sessions, u53 number of all answers ever saved, u53 number of all grants and renewals of leases
+ *                  u53 session floor, u53 number of responses ever saved, u53 number of lease grants and renewals
  *     section      u8 tag, u53 number of items, items
  *     1 settings   u8 number, u53 value, in the order of their numbers
- *     2 keys       the keys that exist, in the order of their bytes: stamp, key, value
+ *     2 keys       the live keys, in byte order: stamp, key, value
  *     3 changes    since the compacted revision, from the newest to the oldest, each with the version that it replaced:
- *                  u8 flags (1: a delete, 2: it replaced nothing), u53 revision, stamp of the replaced version, key, its value
+ *                  u8 flags (1: a delete, 2: it replaced nothing), u53 revision, stamp of the replaced version, key,
+ *                  its value
  *     4 answers    to requests with an id, in the order in which they were saved:
  *                  u8 sessionLength, u32 answerLength, u53 born, u53 seq, u53 forgotten, session, answer
- *     5 leases     in the order of their grants: u53 id, u53 ttlMs, u53 remainingMs, u53 renewal, u53 granted, u8 kind (1: bound, 2: etcd);
- *                  their keys are those of section 2 that name them
- *     6 level      one u53: what the cluster has agreed on. Only from format 16 on, and so are the sections after it
- *     7 rules      users and roles: u32 length, what src/auth/rules.ts makes of them
- *     8 spaces     their directory: u32 length, what src/kv/spaces.ts makes of it. Only from format 17 on
+ *     5 leases     in grant order: u53 id, u53 ttlMs, u53 remainingMs, u53 renewal, u53 granted,
+ *                  u8 kind (1: bound, 2: etcd). The keys in section 2 name their leases
+ *     6 level      one u53: the agreed feature level. This and all later sections exist only from format 16 on
+ *     7 rules      users and roles: u32 length, the encoding of src/auth/rules.ts
+ *     8 spaces     the space directory: u32 length, the encoding of src/kv/spaces.ts. Only from format 17 on
  *     9 records    u32 length, the encoding of src/kv/records.ts. Only from format 18 on
  *    10 aliases    of leases: u53 id, i64 alias, u8 used, u53 end revision
  *    11 compacted  the keys that the compacted revision changed: u32 length, key
@@ -42,7 +43,7 @@ import type { LeaseState } from "../leases.ts";
 import type { SessionItem } from "../sessions.ts";
 
 export interface ImageHeader {
-  /** {@link formatOf} the state. */
+  /** The state's format; see {@link formatOf}. */
   readonly format: number;
   /** How many of {@link sections} follow. */
   readonly sectionCount: number;
@@ -54,26 +55,26 @@ export interface ImageHeader {
   readonly leaseCount: number;
 }
 
-/** An answer to a request with an id without the bytes of session and answer, which follow it. */
+/** The header of a stored response. The session name and the response follow it. */
 export interface AnswerHead extends Omit<SessionItem, "session" | "answer"> {
   readonly sessionLength: number;
   readonly answerLength: number;
 }
 
-/** A version of a key without the bytes of key and value, which follow it. */
+/** The metadata of a version. The key and value follow it. */
 export interface Stamp extends Omit<KeyState, "value"> {
   readonly keyLength: number;
   readonly valueLength: number;
 }
 
-/** What stands before the stamp of a change. */
+/** The fields that precede the stamp of a change. */
 export interface ChangeHead {
   readonly isDelete: boolean;
   readonly replacedNothing: boolean;
   readonly revision: number;
 }
 
-/** What an image says about itself at its end. */
+/** The trailer of an image. */
 export interface ImageEnd {
   readonly itemCount: number;
   readonly stateHash: string;
@@ -90,7 +91,7 @@ export const spacesSection = 8;
 export const recordsSection = 9;
 export const aliasesSection = 10;
 export const compactedKeysSection = 11;
-/** In the order in which they come; each format has the first of them. */
+/** In encoding order. Each format contains a prefix of this list. */
 export const sections = [
   settingsSection,
   keysSection,
@@ -115,16 +116,17 @@ export const answerHeadBytes = 1 + 4 + 3 * 8;
 export const leaseBytes = 5 * 8 + 1;
 export const leaseAliasBytes = 3 * 8 + 1;
 export const levelBytes = 8;
-/** Of the rules, and of the directory. */
+/** The length prefix of a variable-length item, such as the rules or the space directory. */
 export const lengthHeadBytes = 4;
 /** Between the tag and the checksum. */
 export const imageEndBytes = 8 + 8;
 
-/** "prim": so that a file of something else is called that, and not an image of an unknown format. */
+/** "prim". Distinguishes an unrelated file from an image in an unknown format. */
 const magic = 0x7072696d;
 /**
- * From which level on an image has which format, and how many of {@link sections}: the first is all that f3a0b72 and 157292b read, the
- * second what beb5d7d does. A greater number means that a newer program made the image.
+ * The image format and the number of {@link sections} from each feature level on. Builds f3a0b72 and 157292b read only
+ * the first format, and beb5d7d reads up to the second. A higher format number means that a newer build wrote the
+ * image.
  */
 const formats = [
   { level: 0, format: 2, sectionCount: 5 },
@@ -133,12 +135,12 @@ const formats = [
   { level: levelOf.records, format: 18, sectionCount: 11 },
 ] as const;
 
-/** The oldest format that can hold all that the cluster has agreed on. */
+/** The oldest format that supports the cluster's agreed feature level. */
 export function formatOf(agreed: number): number {
   return (formats.findLast(({ level }) => level <= agreed) ?? formats[0]).format;
 }
 
-/** How many of {@link sections} an image of this format has. Throws {@link CorruptError} for a format that is not known. */
+/** The number of {@link sections} in this format. Throws {@link CorruptError} for an unknown format. */
 export function sectionCountOf(format: number): number {
   const known = formats.find((each) => each.format === format);
   if (known !== undefined) return known.sectionCount;
@@ -190,14 +192,17 @@ export function writeVersion(writer: ByteWriter, key: KeyPlace, state: StoredSta
   writer.copy(slab.bytes, offset, offset + length);
 }
 
-/** A stamp that is filled in again for each version. */
+/** A mutable stamp, reused for each version. */
 export type StampDraft = { -readonly [Name in keyof Stamp]: Stamp[Name] };
 
 export function emptyStamp(): StampDraft {
   return { keyLength: 0, valueLength: 0, createRevision: 0, modRevision: 0, version: 0, lease: 0 };
 }
 
-/** Fills in `stamp`, and returns how many bytes of key and value follow. Throws {@link CorruptError} when no store can hold such a key. */
+/**
+ * Fills in `stamp` and returns the number of key and value bytes that follow. Throws {@link CorruptError} if the key
+ * length is invalid.
+ */
 export function readStamp(reader: ByteReader, stamp: StampDraft): number {
   stamp.keyLength = reader.u16();
   if (stamp.keyLength === 0 || stamp.keyLength > keyBytesMax)
@@ -213,7 +218,7 @@ export function readStamp(reader: ByteReader, stamp: StampDraft): number {
 const noStamp = { createRevision: 0, modRevision: 0, version: 0, lease: 0 };
 const nothing: StoredState = { ...noStamp, slab: { bytes: new Uint8Array(0) }, offset: 0, length: 0 };
 
-/** Appends a change with what it replaced. */
+/** Appends a change and the version it replaced. */
 export function writeChange(
   writer: ByteWriter,
   key: KeyPlace,
@@ -235,7 +240,7 @@ export function readChangeHead(reader: ByteReader): ChangeHead {
   };
 }
 
-/** Appends an answer to a request with an id. */
+/** Appends the stored response to a request with an id. */
 export function writeAnswer(writer: ByteWriter, { session, answer, born, seq, forgotten }: SessionItem): void {
   writer.u8(session.length);
   writer.u32(answer.length);

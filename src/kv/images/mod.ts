@@ -1,3 +1,3 @@
-/** Images: the whole state of a store as bytes, which a snapshot keeps. Their format is described in image_codec.ts. */
+/** Images: the serialized state of a store, as held in a snapshot. image_codec.ts describes the format. */
 export { StoreImage } from "./image.ts";
 export { Restoration } from "./restoration.ts";

@@ -1,6 +1,6 @@
 /**
- * Builds the state of a store from an image that arrives in slices, cut anywhere. Trusts none of it: what it hands over in
- * the end has the counts, the order, the checksum and the state hash of the image. Knows nothing of the store that it is for.
+ * Rebuilds a store's state from an image that arrives in arbitrary slices. The input is untrusted: counts, order,
+ * checksum and state hash are verified before the state is returned. Independent of the destination store.
  */
 import { Rules } from "../../auth/rules.ts";
 import { ByteReader } from "../../lib/byte_reader.ts";
@@ -50,30 +50,33 @@ import { Records } from "../records.ts";
 import { Spaces } from "../spaces.ts";
 import type { StoreState } from "../store_state.ts";
 
-/** What comes next in the image: `take` is called once its bytes are there, and says what follows; null: nothing does. */
+/**
+ * The next part of the image. `take` is called once `bytes` bytes are available, and returns the following part, or
+ * null at the end.
+ */
 interface Part {
   readonly bytes: number;
   readonly take: (reader: ByteReader) => Part | null;
 }
 
-/** What the items of a section are made of: a head of one length for all, and a rest. */
+/** Decodes the items of a section. Each item has a fixed-length head and a variable-length rest. */
 interface Items {
   readonly headBytes: number;
-  /** Returns how long the rest is. */
+  /** Returns the length of the rest. */
   readonly takeHead: (reader: ByteReader) => number;
   readonly takeRest: (reader: ByteReader) => void;
-  /** Called after the last. */
+  /** Called after the last item. */
   readonly end: () => void;
 }
 
 export class Restoration {
   private readonly history: RestoredHistory;
-  /** What arrived of the next part; in between two slices, less than it needs. */
+  /** Buffered input. Between slices it is shorter than the next part. */
   private readonly pending = new ByteWriter();
   private next: Part | null = { bytes: imageHeaderBytes, take: (reader) => this.takeHeader(reader) };
-  /** Of everything before what is pending. */
+  /** The checksum of all input before the pending bytes. */
   private checksum = 0;
-  /** How many sections came. */
+  /** How many sections have been seen. */
   private sectionCount = 0;
   private itemCount = 0;
   private compactedRevision = 0;
@@ -81,7 +84,7 @@ export class Restoration {
   private leaseCount = 0;
   private sectionsMax = 0;
 
-  /** `appliedIndex` is where the image must have been taken, and `state` is empty. */
+  /** The image must have been taken at `appliedIndex`. `state` must be empty. */
   constructor(
     private readonly appliedIndex: Index,
     private readonly state: StoreState,
@@ -89,7 +92,7 @@ export class Restoration {
     this.history = new RestoredHistory(state.keys);
   }
 
-  /** Throws {@link CorruptError} when the image is damaged; it is then of no use any more. */
+  /** Throws {@link CorruptError} if the image is corrupt; the restoration cannot continue after that. */
   push(slice: Uint8Array): void {
     const { pending } = this;
     pending.bytes(slice);
@@ -101,10 +104,10 @@ export class Restoration {
     this.checksum = crc32(pending.peek().subarray(0, taken), this.checksum);
     const rest = pending.peek().subarray(taken);
     pending.reset();
-    pending.bytes(rest); // moves it to the front: the copy works inside one buffer
+    pending.bytes(rest); // moves the remainder to the front; overlapping copies are safe
   }
 
-  /** The state, once the whole image was pushed. Throws {@link CorruptError} when its end is missing. */
+  /** Returns the state after the whole image was pushed. Throws {@link CorruptError} if it is truncated. */
   finish(): StoreState {
     if (this.next !== null) throw new CorruptError("the snapshot data is truncated");
     return this.state;
@@ -175,7 +178,10 @@ export class Restoration {
     };
   }
 
-  /** Takes in as many items of a section as are there whole; `rest` is the length of what the first still lacks if its head was taken. */
+  /**
+   * Decodes all complete items that are available. If the first item's head was already read, `rest` is its remaining
+   * length.
+   */
   private takeItems(reader: ByteReader, items: Items, missing: number, rest: number | null): Part {
     let needed = rest;
     for (let left = missing; left > 0; left--) {

@@ -1,4 +1,4 @@
-/** Links the versions of an image to one another again, from the newest change to the oldest. Throws on what no store can have written. */
+/** Relinks the versions of an image, from the newest change to the oldest. Throws if the history is inconsistent. */
 import { CorruptError } from "../../lib/errors.ts";
 import type { KeySpace } from "../key_space.ts";
 import { type KeyNumber, noRow, type Row, type Stamp } from "../memory/mod.ts";
@@ -18,13 +18,13 @@ export class RestoredHistory {
    */
   private oldest = new Int32Array(0);
 
-  /** Those that are the newest of their keys. */
+  /** The tombstones that are the newest versions of their keys. */
   private readonly tombstones: Row[] = [];
 
   /** `keys` holds every key that exists. */
   constructor(private readonly keys: KeySpace) {}
 
-  /** Takes in the change of a key before those that came. Throws {@link CorruptError}. */
+  /** Adds a change that is older than those added so far. Throws {@link CorruptError}. */
   addOlder(
     key: Uint8Array,
     change: { readonly revision: number; readonly isDelete: boolean },
@@ -46,7 +46,7 @@ export class RestoredHistory {
     this.changes.push(made);
   }
 
-  /** Gives the key space its history, once all changes came. */
+  /** Installs the history in the key space, after the last change was added. */
   finish(compactedRevision: number): void {
     if (compactedRevision > this.keys.revision) throw new CorruptError("the snapshot is compacted beyond its revision");
     const { changes, tombstones } = this;
@@ -62,13 +62,13 @@ export class RestoredHistory {
     this.oldest[key] = row + 1;
   }
 
-  /** Which revision the next change may have made. */
+  /** The highest revision that the next change may have. */
   private get revisionMax(): number {
     const newest = this.changes.at(-1);
     return newest === undefined ? this.keys.revision : this.keys.versions.rows.modRevision(newest);
   }
 
-  /** What `change` made: where it is the newest of its key, the key as it is, or a tombstone. */
+  /** The version that `change` wrote. For a key's newest change, this is the live version or a new tombstone. */
   private madeBy(
     key: Uint8Array,
     { revision, isDelete }: { readonly revision: number; readonly isDelete: boolean },

@@ -1,6 +1,6 @@
 /**
- * Prefetches what the next commands of an entry read, many at a time: one alone waits for its key, then for its place in the
- * table, then for its newest version, which together take longer than all the rest. Changes nothing.
+ * Prefetches, in batches, the memory that an entry's next commands will read. A lone command stalls on its key, its
+ * hash table slot and its newest version in turn, which takes longer than all its other work. Changes no state.
  */
 import { CommandCursor } from "../../wire/mod.ts";
 import { batchKeysMax, KeyBatch } from "./key_batch.ts";
@@ -8,19 +8,19 @@ import type { KeyTable } from "./key_table.ts";
 import { noRow } from "./rows.ts";
 import type { Versions } from "./versions.ts";
 
-/** Where the keys of commands lie. */
+/** The structures in which keys are looked up. */
 interface KeyMemory {
   readonly table: KeyTable;
   readonly versions: Versions;
 }
 
-/** Fewer commands are not worth it. Bytes. */
+/** Prefetching does not pay off below this total command size. Bytes. */
 const commandsBytesMin = 1024;
 
-/** One for all: nothing in it is read after the step that filled it. */
+/** Shared by all instances: nothing in it is read after the step that filled it. */
 const batch = new KeyBatch();
 
-/** For whole commands that are about to be applied to `keys`; null for few of them. */
+/** Returns a prefetcher for complete commands that are about to be applied to `keys`; null for a small batch. */
 export function prefetchFor(commands: Uint8Array, keys: KeyMemory): CommandPrefetch | null {
   return commands.length < commandsBytesMin ? null : new CommandPrefetch(commands, keys);
 }

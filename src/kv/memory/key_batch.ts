@@ -1,21 +1,21 @@
-/** Keys that lie in the same bytes and are looked up together, so that their waits for memory overlap. */
+/** Keys in one buffer that are looked up together, so that their cache misses overlap. */
 
-/** Few enough that what was prefetched for the first is still in the cache when the last was looked up. */
+/** Small enough that the data prefetched for the first key is still cached after the last lookup. */
 export const batchKeysMax = 32;
 
 export class KeyBatch {
   count = 0;
-  /** Where each lies: from the first up to the second, without it. */
+  /** The range of each key in the buffer; the end is exclusive. */
   readonly starts = new Int32Array(batchKeysMax);
   readonly ends = new Int32Array(batchKeysMax);
-  /** Of their bytes; filled in by the lookup. */
+  /** The hash of each key, filled in by the lookup. */
   readonly hashes = new Int32Array(batchKeysMax);
-  /** What was found for each. */
+  /** The lookup result for each key. */
   readonly found = new Int32Array(batchKeysMax);
   /** Keeps the reads of a prefetch from being optimised away. */
   readonly seen = new Int32Array(batchKeysMax);
 
-  /** Takes in the key of the command or query that `cursor` shows. */
+  /** Adds the key of the command or query at a cursor. */
   add({ keyStart, keyEnd }: { readonly keyStart: number; readonly keyEnd: number }): void {
     this.starts[this.count] = keyStart;
     this.ends[this.count++] = keyEnd;

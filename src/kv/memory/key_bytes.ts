@@ -1,30 +1,30 @@
-/** The bytes of many keys, one after the other in one buffer, each after its length. */
+/** Stores the bytes of many keys back to back in one buffer, each prefixed with its length. */
 
 import { assert } from "../../lib/assert.ts";
 import { release } from "../../lib/release.ts";
 
-/** The length of a key takes so many bytes. */
+/** The size of the length prefix. */
 const lengthBytes = 2;
 const capacityMin = 1024;
-/** Nothing is wasted below this. Bytes. */
+/** Waste up to this size never triggers a rewrite. Bytes. */
 const wasteMin = 64 * 1024;
-/** Places are signed 32-bit integers. The memory alarm stops writes before the buffer is this large. */
+/** Offsets are signed 32-bit integers. The memory alarm stops writes before the buffer is this large. */
 const capacityMax = 2 ** 31 - 1;
 
 export class KeyBytes {
   private buffer: Uint8Array;
   private view: DataView;
   private used = 0;
-  /** How many of those used belong to deleted keys. */
+  /** How many of the used bytes belong to deleted keys. */
   private wasted = 0;
 
-  /** With room for so many bytes, and more when it is needed. */
+  /** `capacity` is the initial size in bytes; the buffer grows on demand. */
   constructor(capacity = 0) {
     this.buffer = new Uint8Array(Math.max(capacity, capacityMin));
     this.view = new DataView(this.buffer.buffer);
   }
 
-  /** Bytes of keys that are there. */
+  /** Bytes used by keys that have not been deleted. */
   get needed(): number {
     return this.used - this.wasted;
   }
@@ -40,12 +40,12 @@ export class KeyBytes {
     return this.wasted > wasteMin && this.wasted > share * this.used;
   }
 
-  /** Where all keys lie; elsewhere after {@link add}, and no longer here. */
+  /** The underlying buffer. {@link add} may replace it, which invalidates the old one. */
   get bytes(): Uint8Array {
     return this.buffer;
   }
 
-  /** Writes a key and returns its place. */
+  /** Appends a key and returns its offset. */
   add(key: Uint8Array): number {
     const place = this.used;
     const { length } = key;
@@ -58,24 +58,24 @@ export class KeyBytes {
     return place;
   }
 
-  /** Writes the key at `place` of `from`, and returns its place here. */
+  /** Copies the key at offset `place` in `from`, and returns its offset in this buffer. */
   copy(from: KeyBytes, place: number): number {
     const copied = this.used;
     const length = lengthBytes + from.lengthAt(place);
     this.reserve(length);
     const { buffer } = this;
     const source = from.buffer;
-    for (let at = 0; at < length; at++) buffer[copied + at] = source[place + at] ?? 0; // most are too short for a call
+    for (let at = 0; at < length; at++) buffer[copied + at] = source[place + at] ?? 0; // too short for `set`
     this.used += length;
     return copied;
   }
 
-  /** Gives back the memory. Nothing can be read here afterwards. */
+  /** Frees the memory. Nothing can be read afterwards. */
   release(): void {
     release(this.buffer);
   }
 
-  /** The key at `place` was deleted. Its bytes stay. */
+  /** Counts the key at `place` as deleted. Its bytes stay in the buffer. */
   delete(place: number): void {
     this.wasted += lengthBytes + this.lengthAt(place);
   }
@@ -84,7 +84,7 @@ export class KeyBytes {
     return ((this.buffer[place] ?? 0) << 8) + (this.buffer[place + 1] ?? 0);
   }
 
-  /** Where the first byte of the key at `place` lies. */
+  /** The offset of the first byte of the key at `place`. */
   startAt(place: number): number {
     return place + lengthBytes;
   }
@@ -94,7 +94,7 @@ export class KeyBytes {
     return this.buffer.subarray(place + lengthBytes, place + lengthBytes + this.lengthAt(place));
   }
 
-  /** Whether the key that lies at `place` is `key` from `start` up to `end`, without `end`. */
+  /** Whether the key at `place` equals `key[start, end)`. */
   isAt(place: number, key: Uint8Array, start: number, end: number): boolean {
     const { buffer } = this;
     const length = end - start;
@@ -104,7 +104,9 @@ export class KeyBytes {
     return true;
   }
 
-  /** Orders the keys at two places. Neighbouring keys share long prefixes, which are skipped four bytes at a time. */
+  /**
+   * Compares the keys at two offsets. Neighbouring keys share long prefixes, which are skipped four bytes at a time.
+   */
   compare(first: number, second: number): number {
     const { buffer, view } = this;
     const firstLength = view.getUint16(first);

@@ -1,6 +1,6 @@
 /**
- * All keys of which a version can be read, each with a number and its newest version. Finds them by their bytes: a hash
- * table with open addressing and linear probing, where what is taken out closes its gap. No key is an object, and none a text.
+ * All keys that have a readable version, each with a number and its newest version. A hash table with open addressing,
+ * linear probing and backward-shift deletion finds keys by their bytes. Keys are neither objects nor strings.
  */
 import { assert } from "../../lib/assert.ts";
 import { crc32 } from "../../lib/checksum.ts";
@@ -11,33 +11,33 @@ import { KeyBytes } from "./key_bytes.ts";
 import type { PrefetchBatch } from "./prefetch_batch.ts";
 import { type KeyNumber, type Row, noKey, noRow } from "./rows.ts";
 
-/** Stand for the bounds of a range, which need not be keys: see {@link KeyTable.setBounds}. */
+/** Sentinels for the bounds of a range, which need not be keys: see {@link KeyTable.setBounds}. */
 export const lowerBound: KeyNumber = -1;
 export const upperBound: KeyNumber = -2;
 
-/** Where a key lies: from the first byte up to the second, without it. */
+/** The location of a key: `bytes[start, end)`. */
 export interface KeyPlace {
   readonly bytes: Uint8Array;
   readonly start: number;
   readonly end: number;
 }
 
-/** Places of the table, a power of two, as every number of places. */
+/** The initial number of slots. The slot count is always a power of two. */
 const placesMin = 64;
-/** How full it may be, so that few places are probed. */
+/** The maximum load factor, which keeps probe sequences short. */
 const loadMax = 0.7;
 
-/** Two words for each place: the hash of a key, and its number. */
+/** Two words per slot: the key's hash and its number. */
 const placeBits = 1;
 
-/** Four words for each key: where its bytes lie, its newest version, its checksum, and whether it is there. */
+/** Four words per key: the offset of its bytes, its newest version, its checksum, and an in-use flag. */
 const infoBits = 2;
 const bytesAt = 0;
 const newestAt = 1;
 const checksumAt = 2;
 const usedAt = 3;
 
-/** A place that is filled in again for each key. */
+/** A mutable location, reused for each key. */
 type PlaceDraft = { -readonly [Name in keyof KeyPlace]: KeyPlace[Name] };
 
 const noBytes = new Uint8Array(0);
@@ -47,9 +47,9 @@ export class KeyTable {
   private mask = placesMin - 1;
   private info = new Int32Array(placesMin << infoBits);
   private keys = new KeyBytes();
-  /** The first number that was never given. */
+  /** The lowest key number that was never assigned. */
   private fresh: KeyNumber = noKey + 1;
-  /** Numbers of keys that were taken out. */
+  /** The numbers of deleted keys, available for reuse. */
   private readonly free: KeyNumber[] = [];
   private count = 0;
   private lower: Uint8Array = noBytes;
@@ -57,19 +57,19 @@ export class KeyTable {
   private readonly left: PlaceDraft = { bytes: noBytes, start: 0, end: 0 };
   private readonly right: PlaceDraft = { bytes: noBytes, start: 0, end: 0 };
 
-  /** `seed` is drawn anew for each process, so that no client can choose keys that all collide. */
+  /** `seed` is random per process, so that no client can choose keys that all collide. */
   constructor(private readonly seed: number) {}
 
   get size(): number {
     return this.count;
   }
 
-  /** What the bytes of keys take, deleted ones included. */
+  /** The memory used by key bytes, including those of deleted keys. */
   get keyBytesHeld(): number {
     return this.keys.held;
   }
 
-  /** The key that is `bytes` from `start` up to `end`, without `end`. */
+  /** The number of the key `bytes[start, end)`, or `noKey`. */
   find(bytes: Uint8Array, start = 0, end = bytes.length): KeyNumber {
     return this.findHashed(hashOf(this.seed, bytes, start, end), bytes, start, end);
   }
@@ -83,7 +83,7 @@ export class KeyTable {
     }
   }
 
-  /** Leaves in `batch` the newest version of each of its keys, which lie in `bytes`; none for those that are not there. */
+  /** Looks up the keys of `batch`, which point into `bytes`, and stores each newest version or `noRow` in it. */
   findAll(bytes: Uint8Array, batch: KeyBatch): void {
     this.prefetch(bytes, batch);
     const { starts, ends, hashes, found, count } = batch;
@@ -92,10 +92,13 @@ export class KeyTable {
     }
   }
 
-  /** Prefetches what {@link find} reads. Leaves the newest versions, as far as hashes tell: another key may have the same. */
+  /**
+   * Prefetches what {@link find} reads. Stores the newest versions in `found`, but matches by hash only, so a result
+   * may belong to another key.
+   */
   prefetch(bytes: Uint8Array, { starts, ends, hashes, found, seen, count }: KeyBatch): void {
     const { places, mask, info, keys } = this;
-    // A short loop for each step: the processor looks ahead only so far, and not beyond a branch on what it waits for.
+    // One short loop per step: the CPU's lookahead is limited, and stops at a branch that depends on a pending load.
     for (let i = 0; i < count; i++) hashes[i] = hashOf(this.seed, bytes, starts[i] ?? 0, ends[i] ?? 0);
     for (let i = 0; i < count; i++) found[i] = places[((hashes[i] ?? 0) & mask) << placeBits] ?? 0;
     for (let i = 0; i < count; i++) found[i] = this.firstWithHash(hashes[i] ?? 0);
@@ -123,7 +126,7 @@ export class KeyTable {
     }
   }
 
-  /** Takes in a key that is not there. It has no version yet. */
+  /** Adds a key that is not present. It has no version yet. */
   add(bytes: Uint8Array): KeyNumber {
     const { size } = this;
     const key = this.findOrAdd(bytes);
@@ -131,7 +134,7 @@ export class KeyTable {
     return key;
   }
 
-  /** The key that is `bytes`; one that is not there is taken in, and has no version yet. */
+  /** Returns the number of the key `bytes`. A missing key is added, without a version. */
   findOrAdd(bytes: Uint8Array): KeyNumber {
     if (this.count >= (this.mask + 1) * loadMax) this.grow();
     const hash = hashOf(this.seed, bytes, 0, bytes.length);
@@ -154,7 +157,7 @@ export class KeyTable {
     return key;
   }
 
-  /** Takes out a key. Its number may be given to another. */
+  /** Removes a key. Its number may be reused. */
   delete(key: KeyNumber): void {
     assert(this.has(key), "deleted key does not exist");
     this.closeGap(this.placeOf(key));
@@ -169,7 +172,7 @@ export class KeyTable {
     return key > noKey && this.wordOf(key, usedAt) === 1;
   }
 
-  /** The newest version of `key`; none for no key. */
+  /** The newest version of `key`; `noRow` for `noKey`. */
   newest(key: KeyNumber): Row {
     return this.wordOf(key, newestAt);
   }
@@ -178,7 +181,7 @@ export class KeyTable {
     this.setWord(key, newestAt, row);
   }
 
-  /** The CRC-32 of its bytes, as an integer with a sign. */
+  /** The CRC-32 of the key's bytes, as a signed integer. */
   checksum(key: KeyNumber): number {
     return this.wordOf(key, checksumAt);
   }
@@ -187,18 +190,18 @@ export class KeyTable {
     return this.keys.lengthAt(this.wordOf(key, bytesAt));
   }
 
-  /** A view, good until a key comes or goes. */
+  /** A view, valid until a key is added or removed. */
   bytes(key: KeyNumber): Uint8Array {
     return this.keys.viewAt(this.wordOf(key, bytesAt));
   }
 
-  /** What is to stand for the bounds of a range in {@link compare} until this is called again. The bytes must not change meanwhile. */
+  /** Sets the bounds that {@link compare} uses until the next call. Their bytes must not change meanwhile. */
   setBounds({ start, end }: KeyRange): void {
     this.lower = start;
     this.upper = end ?? noBytes;
   }
 
-  /** The order of the bytes of two keys or bounds: below 0 when the first comes first, 0 when they are the same. */
+  /** Compares two keys or bounds in byte order: negative if `first` sorts first, 0 if they are equal. */
   compare(first: KeyNumber, second: KeyNumber): number {
     if (first === second) return 0;
     if (this.has(first) && this.has(second))
@@ -208,13 +211,13 @@ export class KeyTable {
     return comparePlaces(this.left, this.right);
   }
 
-  /** Where the bytes of a key or bound lie, good until the next call. */
+  /** The location of a key or bound, valid until the next call. */
   place(key: KeyNumber): KeyPlace {
     this.locate(key, this.left);
     return this.left;
   }
 
-  /** All keys, in no order; nothing may come or go meanwhile. */
+  /** All keys, unordered. No key may be added or removed during the iteration. */
   *all(): IterableIterator<KeyNumber> {
     for (let key = noKey + 1; key < this.fresh; key++) if (this.has(key)) yield key;
   }
@@ -237,7 +240,7 @@ export class KeyTable {
     return this.places[(place << placeBits) + 1] ?? noKey;
   }
 
-  /** Where in the table `key` is. */
+  /** The slot that holds `key`. */
   private placeOf(key: KeyNumber): number {
     const { bytes, start, end } = this.place(key);
     let place = hashOf(this.seed, bytes, start, end) & this.mask;
@@ -250,7 +253,7 @@ export class KeyTable {
     let gap = free;
     for (let place = (gap + 1) & mask; this.keyAt(place) !== noKey; place = (place + 1) & mask) {
       const hash = places[place << placeBits] ?? 0;
-      // It may move back to the gap unless that lies before where it begins to be looked for.
+      // The entry can move back into the gap unless the gap precedes its home slot.
       if (((place - hash) & mask) < ((place - gap) & mask)) continue;
       this.copyPlace(place, gap);
       gap = place;
@@ -290,7 +293,7 @@ export class KeyTable {
     return number;
   }
 
-  /** Leaves out the bytes of deleted keys. */
+  /** Copies the keys to a new buffer, dropping the bytes of deleted keys. */
   private rewriteKeys(): void {
     const { keys, info } = this;
     const kept = new KeyBytes(keys.needed);
@@ -309,7 +312,7 @@ export class KeyTable {
   }
 }
 
-/** FNV-1a from a seed of ours, stirred, because the low bits say where to look. */
+/** Seeded FNV-1a with a final mixing step, because the low bits select the slot. */
 function hashOf(seed: number, bytes: Uint8Array, start: number, end: number): number {
   let hash = seed;
   for (let at = start; at < end; at++) hash = Math.imul(hash ^ (bytes[at] ?? 0), 0x01000193);

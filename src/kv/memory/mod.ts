@@ -1,41 +1,41 @@
 /**
- * Where keys, versions and values lie in memory. None of them is an object: a million keys are some large arrays of
- * numbers and bytes, which the garbage collector passes over.
+ * The memory layout of keys, versions and values. None of them is an object: a million keys are a few large arrays of
+ * numbers and bytes, which the garbage collector does not scan.
  *
- *     key       a number. KeyTable finds it by a hash of its bytes, and knows of it: where its bytes lie (KeyBytes, one buffer
- *               for all), its newest version, and the CRC-32 of its bytes. OrderedKeys sorts numbers by the bytes of their keys.
- *     version   a row of 64 bytes (Rows): its key, the row that it replaced, the revisions that created and changed the
- *               key, the number of the version, its lease, its hash, and where its value lies. A delete leaves a row, too:
- *               a tombstone, whose version is 0. Versions writes rows. What a version holds never changes.
- *     value     a place in a slab (ValueSlabs): a buffer of equal places, of which each size class has some. A value of more
- *               than 16 KiB has a slab of its own, an empty one has none.
+ *     key       a number. KeyTable finds it by a hash of its bytes, and stores the offset of those bytes (in KeyBytes,
+ *               one shared buffer), its newest version and its CRC-32. OrderedKeys sorts the numbers by key bytes.
+ *     version   a 64-byte row (Rows): its key, the row that it replaced, the create and mod revisions, the version
+ *               counter, its lease, its hash, and the location of its value. A delete also writes a row: a
+ *               tombstone, whose version is 0. Versions writes the rows. The contents of a version never change.
+ *     value     a slot in a slab (ValueSlabs), a buffer of equal slots; each size class has its own slabs. A value
+ *               larger than 16 KiB gets a whole slab, and an empty value needs none.
  *
- * An example: key `a` is put with the value `hello` in revision 2, and with `hi` in revision 3.
+ * Example: key `a` is put with the value `hello` in revision 2, and with `hi` in revision 3.
  *
  *     KeyTable  key 1: bytes at 0, newest version: row 2
  *     KeyBytes  00 01 61                                                            the length, then `a`
- *     Rows      row 1: key 1, created 2, changed 2, version 1, replaced row 0,      0 stands for none
+ *     Rows      row 1: key 1, created 2, changed 2, version 1, replaced row 0,      0 means none
  *                      value: slab 1, offset 0, 5 bytes
  *               row 2: key 1, created 2, changed 3, version 2, replaced row 1,
  *                      value: slab 1, offset 16, 2 bytes
- *     Slab 1    `hello`, 11 unused bytes, `hi`, 14 unused bytes, …                  places of 16 bytes
+ *     Slab 1    `hello`, 11 unused bytes, `hi`, 14 unused bytes, …                  16-byte slots
  *
- * A read at revision 2 starts at the newest row of `a` and follows "replaced" to row 1. Compaction to revision 3 frees row 1 and its
- * place; the next put takes both.
+ * A read at revision 2 starts at the newest row of `a` and follows "replaced" to row 1. Compaction to revision 3 frees
+ * row 1 and its slot, and the next put reuses both.
  *
- * **Who owns the bytes.** This folder does: keys and values are copied in. What it hands out are views, good until the next
- * command, which may move or overwrite them.
+ * **Ownership.** This folder owns the bytes: keys and values are copied in. It returns views, which are valid until the
+ * next command, because a command may move or overwrite them.
  *
- * **What grows and shrinks.**
+ * **Growth and shrinking.**
  *
- *     hash table, numbers of keys   grow by doubling or by half; numbers of deleted keys are given again
- *     KeyBytes                      grows by half; rewritten once more than half of it belongs to deleted keys
- *     Rows                          grow by blocks of 1 MiB, which stay; freed rows are taken first
- *     slabs                         come and go. Compaction moves values together where most places are free
+ *     hash table, key numbers   double and grow by half, respectively; the numbers of deleted keys are reused
+ *     KeyBytes                  grows by half; rewritten once more than half of it belongs to deleted keys
+ *     Rows                      grow in 1 MiB blocks, which are never freed; freed rows are reused first
+ *     slabs                     allocated and freed on demand; compaction defragments mostly free size classes
  *
- * **Prefetching.** What belongs to one key lies in five places, and the processor waits for each. So keys are looked up 32 at a
- * time, all of them one step after another, and their waits overlap: KeyBatch and PrefetchBatch hold the 32, `prefetchFor` does it for the
- * commands of an entry.
+ * **Prefetching.** The data of one key is spread over five locations, each a cache miss. Keys are therefore looked up
+ * 32 at a time, one step for all of them before the next, so that the misses overlap. KeyBatch and PrefetchBatch hold
+ * such a batch, and `prefetchFor` prefetches for the commands of an entry.
  */
 export { KeyBatch, batchKeysMax } from "./key_batch.ts";
 export { type KeyPlace, KeyTable, lowerBound, upperBound } from "./key_table.ts";

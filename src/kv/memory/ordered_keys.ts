@@ -1,4 +1,4 @@
-/** Keys in order, whatever they are. The only file that knows which ordered map is used. */
+/** A generic ordered set of keys. This is the only file that depends on the B-tree library. */
 import sortedBtree from "sorted-btree";
 import { bulkLoad } from "sorted-btree/extended/bulkLoad.js";
 import unionModule from "sorted-btree/extended/union.js";
@@ -7,33 +7,36 @@ export interface OrderedKeys<Key> {
   readonly size: number;
   add(key: Key): void;
   delete(key: Key): void;
-  /** Adds keys in their order, none of which is there. Neighbours cost far less together than one by one. */
+  /** Adds sorted keys, none of which may be present. Neighbouring keys are far cheaper to add in bulk. */
   addAll(sorted: Key[]): void;
-  /** Deletes keys in their order, all of which are there, in the same way. */
+  /** Deletes sorted keys in bulk. All of them must be present. */
   deleteAll(sorted: readonly Key[]): void;
-  /** Visits the keys with `start` ≤ key < `end` in order until `visit` returns false; a null `end` is no bound. Changes nothing meanwhile. */
+  /**
+   * Visits the keys with `start` ≤ key < `end` in order until `visit` returns false. A null `end` is unbounded. The set
+   * must not change meanwhile.
+   */
   scan(range: { readonly start: Key; readonly end: Key | null }, visit: (key: Key) => boolean): void;
   /** How many keys {@link scan} would visit, in logarithmic time. */
   count(range: { readonly start: Key; readonly end: Key | null }): number;
-  /** The keys from `start` on, one by one; nothing may change meanwhile. */
+  /** Iterates over the keys from `start` on. The set must not change meanwhile. */
   from(start: Key): IterableIterator<Key>;
-  /** The same keys as a set of their own, in constant time: what both share is copied where one of them changes. */
+  /** A copy-on-write clone, made in constant time. */
   clone(): OrderedKeys<Key>;
 }
 
-/** The order of two keys: below 0 when the first comes first. */
+/** Compares two keys: negative if `a` sorts first. */
 export type KeyOrder<Key> = (a: Key, b: Key) => number;
 
 /** Keys in one node of the tree. */
 const nodeKeysMax = 128;
 
-/** Fewer keys are added and deleted one by one. */
+/** Smaller batches are added and deleted one key at a time. */
 const togetherMin = 32;
 
 const BTree = isWholeModule(sortedBtree) ? sortedBtree.default : sortedBtree;
 const union = isWholeModule(unionModule) ? unionModule.default : unionModule;
 
-/** The package is CommonJS: Bun unwraps its default export, Deno hands over the whole module. */
+/** The package is CommonJS: Bun unwraps its default export, while Deno returns the whole module. */
 function isWholeModule<Exported extends object>(
   imported: Exported,
 ): imported is Exported & { readonly default: Exported } {
@@ -44,7 +47,7 @@ export function newOrderedKeys<Key>(order: KeyOrder<Key>): OrderedKeys<Key> {
   return keysOf(new BTree<Key, undefined>(undefined, order, nodeKeysMax));
 }
 
-/** The set of `sorted`, faster than one by one. */
+/** Bulk-loads a set from `sorted`, which is faster than adding each key. */
 export function orderedKeysOf<Key>(order: KeyOrder<Key>, sorted: Key[]): OrderedKeys<Key> {
   return keysOf(loadedTree(order, sorted));
 }
@@ -53,12 +56,12 @@ function loadedTree<Key>(order: KeyOrder<Key>, sorted: Key[]): sortedBtree<Key, 
   return bulkLoad(sorted, new Array<undefined>(sorted.length), nodeKeysMax, order);
 }
 
-/** By their code units: texts of one unit for each byte by their bytes. */
+/** Compares by code unit, which is byte order for strings with one unit per byte. */
 export function compareTexts(a: string, b: string): number {
   return a < b ? -1 : a > b ? 1 : 0;
 }
 
-/** Visits the keys of two sets that have none in common, in the order of both together, as {@link OrderedKeys.scan} does. */
+/** Like {@link OrderedKeys.scan}, over the union of two disjoint sets. */
 export function scanBoth<Key>(
   order: KeyOrder<Key>,
   sets: readonly [OrderedKeys<Key>, OrderedKeys<Key>],
@@ -137,7 +140,7 @@ function rank<Key>(tree: sortedBtree<Key, undefined>, key: Key): number {
 const stop = { break: true };
 const remove = { delete: true };
 
-/** Walks from the first to the last of `sorted`, unless most of what lies between them is to stay. */
+/** Deletes in one pass over the range of `sorted`. Falls back to single deletes if most keys in the range stay. */
 function deleteAll<Key>(tree: sortedBtree<Key, undefined>, sorted: readonly Key[]): void {
   const [first, last] = [sorted[0], sorted.at(-1)];
   let deleted = 0;

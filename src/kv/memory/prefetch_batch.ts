@@ -1,14 +1,14 @@
-/** The keys that are visited next: what their visits read is prefetched for all of them together, so that their waits for memory overlap. */
+/** The keys to be visited next. Their data is prefetched together, so that the cache misses overlap. */
 import { batchKeysMax } from "./key_batch.ts";
 
-/** What prefetches read is stored here, because the compiler drops reads without a use. */
+/** Stores the values that prefetches read, because the compiler removes unused reads. */
 export class PrefetchBatch {
   count = 0;
   readonly numbers = new Int32Array(batchKeysMax);
-  /** The length of each. */
+  /** The length of each key. */
   readonly lengths = new Int32Array(batchKeysMax);
-  /** The version of each that is shown. */
+  /** The version of each key that will be visited. */
   readonly rows = new Int32Array(batchKeysMax);
-  /** Something read of each, so that it is in the cache. */
+  /** A value read from each version to bring it into the cache. */
   readonly seen = new Int32Array(batchKeysMax);
 }

@@ -1,51 +1,51 @@
 /**
- * The versions of keys as rows of numbers, 64 bytes each, many in one block. As objects they would take more than twice
- * as much, and the collector would look at each of them again and again. Knows the fields of a row, and not what they mean.
+ * Stores versions as 64-byte rows of numbers, many per block. Objects would take more than twice the memory, and the
+ * garbage collector would scan each of them repeatedly. Defines the fields of a row, but not their meaning.
  */
 import { assert } from "../../lib/assert.ts";
 
-/** The number of a row. A row that was freed becomes another. */
+/** The number of a row. The numbers of freed rows are reused. */
 export type Row = number;
 
 /** The number of a key: see {@link KeyTable}. */
 export type KeyNumber = number;
 
-/** No key; in the place of that of a row that was freed. */
+/** The null key. Also marks a freed row. */
 export const noKey: KeyNumber = 0;
 
-/** No row: reads as if everything were 0. */
+/** The null row. All its fields read as 0. */
 export const noRow: Row = 0;
 
 /** The fields of a row. */
 export interface RowData {
   key: KeyNumber;
-  /** The version before; none: there was none, or no revision that can still be read shows it. */
+  /** The previous version; `noRow` if there was none or it was compacted. */
   previous: Row;
   /** The revision that created the key; 0: a tombstone. */
   createRevision: number;
   modRevision: number;
-  /** Which version of its key it is; 0: a tombstone. */
+  /** The key's version counter; 0: a tombstone. */
   version: number;
   /** The lease that it is attached to; 0: none. */
   lease: number;
-  /** The two halves of its hash, as integers with a sign. */
+  /** The two halves of the version's hash, as signed integers. */
   hashHigh: number;
   hashLow: number;
-  /** Where its value lies: see {@link ValueSlabs}. */
+  /** The location of the value: see {@link ValueSlabs}. */
   slab: number;
   offset: number;
   /** Bytes of the value. */
   length: number;
 }
 
-/** Rows of a block, as a power of two: 1 MiB, so that the blocks of a million keys are few enough to stay in the cache. */
+/** log2 of the rows per block. A block is 1 MiB, so that a million keys need few enough blocks to stay cached. */
 const blockBits = 14;
 const blockRows = 1 << blockBits;
 const rowMask = blockRows - 1;
-/** The first block doubles from so many rows on: most spaces are small. */
+/** The first block starts with this many rows and doubles, because most spaces are small. */
 const firstRowsMin = 64;
 
-/** A row is eight numbers of eight bytes, or sixteen of four: four of the first kind, and then the others. */
+/** A row spans eight 8-byte floats or sixteen 4-byte words. Four floats come first, and words fill the rest. */
 const floatBits = 3;
 const createRevisionAt = 0;
 const modRevisionAt = 1;
@@ -61,7 +61,7 @@ const slabAt = 12;
 const offsetAt = 13;
 const lengthAt = 14;
 
-/** The same memory twice. */
+/** Two views of the same memory. */
 class Block {
   readonly floats: Float64Array;
   readonly words: Int32Array;
@@ -75,19 +75,19 @@ class Block {
 
 export class Rows {
   private readonly blocks = [new Block(firstRowsMin)];
-  /** Rows of all blocks. */
+  /** The total number of rows in all blocks. */
   private capacity = firstRowsMin;
-  /** The first row that was never taken. */
+  /** The first row that was never allocated. */
   private fresh: Row = noRow + 1;
-  /** Rows that were freed. Not a chain through the rows themselves: each would be waited for. */
+  /** Freed rows. A free list threaded through the rows would cost a cache miss per row. */
   private readonly freed: Row[] = [];
 
-  /** Rows that were taken and not freed. */
+  /** The number of rows in use. */
   get taken(): number {
     return this.fresh - 1 - this.freed.length;
   }
 
-  /** A row for {@link write}; until then its fields mean nothing. */
+  /** Allocates a row. Its fields are undefined until {@link write}. */
   take(): Row {
     const freed = this.freed.pop();
     if (freed !== undefined) return freed;
@@ -108,7 +108,6 @@ export class Rows {
     this.blocks[0] = grown;
   }
 
-  /** Frees `row`. */
   free(row: Row): void {
     const { words } = this.blockOf(row);
     const start = (row & rowMask) << wordBits;
@@ -193,7 +192,7 @@ export class Rows {
     this.setWord(row, previousAt, previous);
   }
 
-  /** The value of `row` lies elsewhere now. */
+  /** Records that the value of `row` has moved. */
   setPlace(row: Row, { slab, offset }: Pick<RowData, "slab" | "offset">): void {
     this.setWord(row, slabAt, slab);
     this.setWord(row, offsetAt, offset);

@@ -1,25 +1,28 @@
-/** Places of a few sizes for values of any, in slabs of places of one size: which are free, and where the next one is. */
+/** Size classes for values. A slab is divided into slots of one size, and tracks which of them are free. */
 import { assert } from "../../lib/assert.ts";
 import { type Row, noRow } from "./rows.ts";
 
-/** Sizes rise by so much up to eight times that, and then in eight steps to each double: a value wastes at most an eighth of its place. Bytes. */
+/**
+ * Slot sizes grow by this step up to eight times the step, and then in eight steps per doubling, so that a larger value
+ * wastes at most an eighth of its slot. Bytes.
+ */
 const smallStep = 16;
-/** The largest place; a longer value has a slab of its own. Bytes. */
+/** The largest slot. A longer value gets its own slab. Bytes. */
 export const slotBytesMax = 16 * 1024;
 
-/** `log2` of the sizes up to which there is one step. */
+/** log2 of the size up to which the step is constant. */
 const smallBits = 7;
 const stepBits = 3;
 
-/** The number of the smallest size that holds `length` bytes, from 1 to {@link slotBytesMax}. */
+/** The smallest size class that holds `length` bytes, for lengths from 1 to {@link slotBytesMax}. */
 export function classOf(length: number): number {
   if (length <= 1 << smallBits) return (length + smallStep - 1) >> 4;
-  const bits = 31 - Math.clz32(length - 1); // below it by a power of two
+  const bits = 31 - Math.clz32(length - 1); // log2 of the largest power of two below `length`
   const step = bits - stepBits;
   return ((bits - smallBits) << stepBits) + ((length - 1 - (1 << bits)) >> step) + 1 + (1 << stepBits);
 }
 
-/** The size of places of a class. Bytes. */
+/** The slot size of a class. Bytes. */
 function slotBytesOf(number: number): number {
   if (number <= 1 << stepBits) return number * smallStep;
   const above = number - 1 - (1 << stepBits);
@@ -27,21 +30,24 @@ function slotBytesOf(number: number): number {
   return (1 << bits) + (((above & 7) + 1) << (bits - stepBits));
 }
 
-/** All sizes by their numbers. */
+/** All size classes, indexed by number. */
 export function newSizeClasses(): readonly SizeClass[] {
   return Array.from({ length: classOf(slotBytesMax) + 1 }, (_, number) => new SizeClass(slotBytesOf(number)));
 }
 
-/** Memory cut into places of one size. */
+/** A buffer divided into slots of one size. */
 export class Slab {
   readonly slots: number;
-  /** Where it stands among the slabs with free places; -1: not there. */
+  /** The index in the list of slabs with free slots; -1 if not listed. */
   listedAt = -1;
-  /** The row of each place that is taken. Those that were left make a chain: each has minus the number of the one that was left before. */
+  /**
+   * The row that owns each used slot. Freed slots form a list: each holds the negated number of the slot freed before
+   * it.
+   */
   private readonly owners: Int32Array;
   private lastLeft = 0;
   private leftCount = 0;
-  /** The first place that was never taken. */
+  /** The first slot that was never used. */
   private fresh = 0;
 
   constructor(
@@ -61,12 +67,12 @@ export class Slab {
     return this.leftCount > 0 || this.fresh < this.slots;
   }
 
-  /** Whose place it is; none: it is free. */
+  /** The row that owns `slot`, or `noRow` if the slot is free. */
   owner(slot: number): Row {
     return Math.max(noRow, this.owners[slot] ?? noRow);
   }
 
-  /** Gives a free place to `row`, and returns its number. */
+  /** Assigns a free slot to `row` and returns the slot's number. */
   take(row: Row): number {
     assert(this.hasRoom, "no free place in this slab");
     const slot = this.leftCount > 0 ? this.lastLeft : this.fresh++;
@@ -86,23 +92,23 @@ export class Slab {
   }
 }
 
-/** How many slabs are compared to find one with few values. */
+/** How many slabs are sampled to find a sparse one. */
 const samples = 8;
 
 export class SizeClass {
-  /** Where the next value goes. */
+  /** The slab that receives the next value. */
   open: Slab | null = null;
-  /** Places in all slabs, and how many of them are taken. */
+  /** The number of slots in all slabs, and how many are in use. */
   places = 0;
   used = 0;
-  /** The other slabs with free places. */
+  /** The other slabs with free slots. */
   private readonly partial: Slab[] = [];
   private cursor = 0;
   private slabBytes = 0;
 
   constructor(readonly slotBytes: number) {}
 
-  /** How large the next slab should be: the double of the last one, within limits. Bytes. */
+  /** The size of the next slab: twice the previous one, clamped to the limits. Bytes. */
   nextBytes(min: number, max: number): number {
     this.slabBytes = Math.min(max, Math.max(min, 2 * this.slabBytes));
     return this.slabBytes;
@@ -125,7 +131,7 @@ export class SizeClass {
     last.listedAt = listedAt;
   }
 
-  /** Of some slabs with free places the emptiest, which is not listed any more. Each time others are looked at. */
+  /** Unlists and returns the emptiest of a sample of slabs with free slots. The sample rotates with each call. */
   popSparse(): Slab | null {
     let sparse: Slab | null = null;
     for (let i = 0; i < Math.min(samples, this.partial.length); i++) {

@@ -1,67 +1,66 @@
 /**
- * The values of all versions, many of one size in one buffer, where each takes a place that another left. A buffer of
- * its own for each value would be new memory with every put, which the system has to clear, and one object more.
+ * Stores the values of all versions in slabs, grouped by size, and reuses freed slots. A buffer per value would cost
+ * every put an extra object and fresh memory that the system has to zero.
  */
 import { assert } from "../../lib/assert.ts";
 import { release } from "../../lib/release.ts";
 import { type Row, type RowData, type Rows, noRow } from "./rows.ts";
 import { type SizeClass, Slab, classOf, newSizeClasses, slotBytesMax } from "./size_classes.ts";
 
-/** The size of a slab; the first ones of a size are smaller. Bytes. */
+/** The size of a slab. The first slabs of a size class are smaller. Bytes. */
 const slabBytes = 64 * 1024;
 const slabBytesMin = 4 * 1024;
-/** A slab is shortened if more than this would remain after its last place. Bytes. */
+/** A slab is shortened if more than this would remain after its last slot. Bytes. */
 const unusableBytesMax = 4 * 1024;
-/** How many empty slabs are kept to be used again: 1 MiB. */
+/** How many empty slabs are kept for reuse: 1 MiB. */
 const spareSlabsMax = 16;
 /**
- * Which share of the places of a size may be free before they are taken one by one: before, an empty slab is, where the next
- * values lie side by side. A value that is copied to a place of its own waits for memory.
+ * The share of a size class's slots that may be free before scattered slots are reused. Below this share, an empty slab
+ * is opened, so that consecutive values are adjacent. Copying a value to an isolated slot costs a cache miss.
  */
 const freeShareMax = 1 / 8;
-/** The same once so many bytes are free in all: then memory counts for more. */
+/** Above this many free bytes in total, memory matters more and the lower share applies. */
 const ampleFreeBytes = 16 * 1024 * 1024;
 const scarceShareMax = 1 / 16;
-/** How much more may be free than taken of a size before slabs are emptied. Bytes. */
+/** How far a size class's free memory may exceed its used memory before slabs are evacuated. Bytes. */
 const freeBytesMax = 1024 * 1024;
-/** How many slabs are emptied at a time at most, so that it takes little time: 4 MiB. */
+/** The most slabs evacuated at a time, which keeps the pause short: 4 MiB. */
 const emptiedSlabsMax = 64;
 
-/** How much of a value is worth prefetching: the processor fetches the rest of a longer one by itself. */
+/** How much of a value is worth prefetching. The CPU's own prefetcher loads the rest. */
 const prefetchedBytesMax = 512;
-/** What the processor fetches at a time. */
 const cacheLineBytes = 64;
 
-/** Where a value lies. */
+/** The location of a value. */
 export type ValuePlace = Pick<RowData, "slab" | "offset" | "length">;
 
 export class ValueSlabs {
   private readonly classes = newSizeClasses();
-  /** For values without bytes. */
+  /** The slab for empty values. */
   private readonly empty = new Slab(0, 0, new Uint8Array(0));
-  /** By their numbers; {@link empty} stands where a number is free. */
+  /** Indexed by slab number. Unused numbers hold {@link empty}. */
   private readonly slabs: Slab[] = [this.empty];
   private readonly freeNumbers: number[] = [];
   private readonly spare: Uint8Array<ArrayBuffer>[] = [];
-  /** Memory of all slabs and spare ones. */
+  /** The memory of all slabs, including spares. */
   private held = 0;
 
-  /** `rows` is told when values have moved. */
+  /** `rows` is updated when values move. */
   constructor(private readonly rows: Rows) {}
 
-  /** Memory taken. Bytes. */
+  /** Allocated memory. Bytes. */
   get heldBytes(): number {
     return this.held;
   }
 
-  /** Memory of places that are free, in slabs with values. Bytes. */
+  /** The memory of free slots in slabs that are in use. Bytes. */
   get freeBytes(): number {
     let free = 0;
     for (const { places, used, slotBytes } of this.classes) free += (places - used) * slotBytes;
     return free;
   }
 
-  /** A slab; what lies there is good until something is put or made room for. */
+  /** Returns a slab. Its contents are valid until the next put or {@link tidy}. */
   slab(number: number): { readonly bytes: Uint8Array } {
     return this.slabs[number] ?? this.empty;
   }
@@ -75,7 +74,7 @@ export class ValueSlabs {
     return seen;
   }
 
-  /** Copies `value`, of `row`, and fills in where it lies. */
+  /** Copies the value of `row` into a slab and stores its location in `place`. */
   put(row: Row, value: Uint8Array, place: ValuePlace): void {
     const { length } = value;
     place.length = length;
@@ -93,7 +92,7 @@ export class ValueSlabs {
     }
   }
 
-  /** The value that lies there is not needed any more: another may take its place. */
+  /** Frees a value's slot for reuse. */
   release({ slab: number, offset, length }: Readonly<ValuePlace>): void {
     const slab = this.slabs[number];
     assert(slab !== undefined && (length === 0 || slab !== this.empty), "value released twice");
@@ -101,7 +100,7 @@ export class ValueSlabs {
     else if (length > 0) this.leave(slab, offset);
   }
 
-  /** Moves values together where most of the room is empty. */
+  /** Defragments the size classes in which most slots are free. */
   tidy(): void {
     let left = emptiedSlabsMax;
     for (const size of this.classes) {
@@ -131,7 +130,7 @@ export class ValueSlabs {
     const unusable = wanted % slotBytes;
     const bytes = unusable > unusableBytesMax ? wanted - unusable : wanted;
     const spare = bytes === slabBytes ? this.spare.pop() : undefined;
-    if (spare !== undefined) this.held -= slabBytes; // counted anew
+    if (spare !== undefined) this.held -= slabBytes; // newSlab counts it again
     const slab = this.newSlab(slotBytes, spare ?? new Uint8Array(bytes));
     size.places += slab.slots;
     return slab;
@@ -144,7 +143,7 @@ export class ValueSlabs {
     return slab;
   }
 
-  /** Frees the place at `offset`, and its slab where it was the last one. */
+  /** Frees the slot at `offset`, and the slab too if it is now empty and not open. */
   private leave(slab: Slab, offset: number): void {
     const size = this.classes[classOf(slab.slotBytes)];
     assert(size !== undefined, "no size class for this slab");
@@ -170,7 +169,7 @@ export class ValueSlabs {
     this.held -= slab.bytes.length;
   }
 
-  /** Moves the values of the slab with the fewest of some; false if there is none. */
+  /** Evacuates a sparse slab. Returns false if there is none. */
   private emptyOne(size: SizeClass): boolean {
     const slab = size.popSparse();
     if (slab === null) return false;

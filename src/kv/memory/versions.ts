@@ -1,6 +1,6 @@
 /**
- * The versions of keys: what puts made them, and the tombstones that deletes left. A version never changes; each
- * knows the one that it replaced, until compaction cuts the chain there. Knows keys by their numbers only.
+ * The versions of keys: those written by puts, and the tombstones written by deletes. A version is immutable and links
+ * to the one it replaced, until compaction cuts the link. Keys are identified by number only.
  */
 import { crc32 } from "../../lib/checksum.ts";
 import type { KeyState, StoredState } from "../../wire/mod.ts";
@@ -15,39 +15,39 @@ export interface SummedKey {
   readonly checksum: number;
 }
 
-/** The state that a put leaves. */
+/** The state that a put writes. */
 export interface PutState {
-  /** To be copied. */
+  /** Copied into the store. */
   readonly value: Uint8Array;
   readonly revision: number;
   /** 0: none. */
   readonly lease: number;
 }
 
-/** What a version takes in memory besides its key and value: its row, its place in the history and in a slab. Bytes. */
+/** The memory a version takes besides its key and value: its row, history entry and slab bookkeeping. Bytes. */
 const versionOverheadBytes = 84;
 
 const noValue = new Uint8Array(0);
 
-/** The numbers of a version. */
+/** The metadata of a version. */
 export type Stamp = Omit<KeyState, "value">;
 
 const noStamp: Stamp = { createRevision: 0, modRevision: 0, version: 0, lease: 0 };
 
-/** A stored state that is filled in again for each version. */
+/** A mutable stored state, reused for each version. */
 type StateDraft = { -readonly [Name in keyof StoredState]: StoredState[Name] };
 
 export class Versions {
   readonly rows = new Rows();
   private readonly slabs = new ValueSlabs(this.rows);
-  /** Filled in again for each version. */
+  /** Reused for each version. */
   private readonly data: RowData = {
     ...{ key: 0, previous: noRow, ...noStamp },
     ...{ hashHigh: 0, hashLow: 0, slab: 0, offset: 0, length: 0 },
   };
   private readonly shown: StateDraft = { ...noStamp, slab: { bytes: noValue }, offset: 0, length: 0 };
 
-  /** The version that follows `previous` when its key is put: version 1 after a tombstone, or after none. */
+  /** Creates the version that follows `previous`. After a tombstone or `noRow`, this is version 1. */
   put(key: SummedKey, previous: Row, { value, revision, lease }: PutState): Row {
     const { data } = this;
     this.rows.read(previous, data);
@@ -59,7 +59,7 @@ export class Versions {
     return this.add(key, value);
   }
 
-  /** What a delete leaves. */
+  /** Creates the tombstone for a delete. */
   putTombstone(key: SummedKey, previous: Row, revision: number): Row {
     const { data } = this;
     data.createRevision = 0;
@@ -70,7 +70,7 @@ export class Versions {
     return this.add(key, noValue);
   }
 
-  /** A version as an image has it; nothing is known of the version before. */
+  /** Creates a version from an image, with no link to a previous version. */
   restored(key: SummedKey, { createRevision, modRevision, version, lease }: Stamp, value: Uint8Array): Row {
     const { data } = this;
     data.createRevision = createRevision;
@@ -81,7 +81,7 @@ export class Versions {
     return this.add(key, value);
   }
 
-  /** Memory taken for values. */
+  /** The memory allocated for values. */
   get heldBytes(): number {
     return this.slabs.heldBytes;
   }
@@ -90,7 +90,7 @@ export class Versions {
     return this.rows.version(row) === 0;
   }
 
-  /** The version of a key that was the latest at `revision`, given its newest; none if none is known. */
+  /** The version that was current at `revision`, given the key's newest version; `noRow` if there is none. */
   at(newest: Row, revision: number): Row {
     const { rows } = this;
     let row = newest;
@@ -108,13 +108,13 @@ export class Versions {
     }
   }
 
-  /** The state of `row`; its value is a view, good until the next command. */
+  /** The state of `row`. Its value is a view, valid until the next command. */
   state(row: Row): KeyState {
     const { createRevision, modRevision, version, lease } = this.read(row);
     return { createRevision, modRevision, version, lease, value: this.value(row) };
   }
 
-  /** The same, good only until the next call: it makes no object and no view. */
+  /** Like {@link state}, but allocates nothing. Valid until the next call. */
   show(row: Row): StoredState {
     const { shown } = this;
     const data = this.read(row);
@@ -128,12 +128,12 @@ export class Versions {
     return shown;
   }
 
-  /** The hash of the version that was made last, with its key; good only until the next call. */
+  /** The hash of the most recently created version and its key. Valid until the next call. */
   get madeHash(): RecordHash {
     return this.data;
   }
 
-  /** A view, good until the next command. */
+  /** A view, valid until the next command. */
   value(row: Row): Uint8Array {
     const { slab, offset, length } = this.read(row);
     return this.slabs.slab(slab).bytes.subarray(offset, offset + length);
@@ -150,12 +150,12 @@ export class Versions {
     this.rows.free(row);
   }
 
-  /** Makes room of the values that were dropped. */
+  /** Reclaims the memory of dropped values. */
   tidy(): void {
     this.slabs.tidy();
   }
 
-  /** The version that is filled in, but for its key, value and hash. */
+  /** Stores the version prepared in `data`, adding its key, value and hash. */
   private add({ number, checksum }: SummedKey, value: Uint8Array): Row {
     const { rows, data } = this;
     const row = rows.take();
@@ -166,14 +166,14 @@ export class Versions {
     return row;
   }
 
-  /** All fields of a row, good only until the next call. */
+  /** All fields of a row, valid until the next call. */
   read(row: Row): Readonly<RowData> {
     this.rows.read(row, this.data);
     return this.data;
   }
 }
 
-/** What a version with a value of so many bytes takes in memory besides its key, as the limit of the history counts it. */
+/** The memory that the history limit charges for a version with a value of this length, excluding its key. */
 export function bytesOf(valueLength: number): number {
   return versionOverheadBytes + valueLength;
 }

@@ -1,6 +1,6 @@
 /**
- * The history as it was at one moment, visited once from the newest change to the oldest while compaction goes on. Costs
- * a word for each change to open, and what is cut off meanwhile.
+ * A point-in-time view of the history, visited once from the newest change to the oldest while compaction continues. It
+ * costs one word per change, and retains the versions that compaction unlinks meanwhile.
  */
 import { assert } from "../../lib/assert.ts";
 import { batchKeysMax, PrefetchBatch, noRow, type Row } from "../memory/mod.ts";
@@ -10,19 +10,19 @@ export class HistoryView {
   /** In the order of their revisions; the first {@link left} are not visited yet. */
   private readonly changes: Int32Array;
   private left: number;
-  /** Of the oldest change and of the newest that is not visited yet; -1: all are. */
+  /** The revisions of the oldest change and of the newest unvisited change; the latter is -1 once all are visited. */
   private readonly oldestRevision: number;
   private newestRevision: number;
-  /** What changes replaced, where compaction cut it off. */
+  /** The replaced versions that compaction has unlinked, by change. */
   private readonly kept = new Map<Row, Row>();
-  /** The same, without the changes. */
+  /** The values of {@link kept}. */
   private readonly keptRows = new Set<Row>();
   /** The keys of the changes that were prefetched, and how many of them are not visited yet. */
   private readonly ahead = new PrefetchBatch();
   private toVisit = 0;
   private closed = false;
 
-  /** Takes over `changes`. */
+  /** Takes ownership of `changes`. */
   constructor(
     changes: Int32Array,
     private readonly ports: ViewPorts,
@@ -38,7 +38,7 @@ export class HistoryView {
     return this.left;
   }
 
-  /** To be called before `previous` is cut off from `change`. Changes that were visited, or are newer than the view, are ignored. */
+  /** Call before `previous` is unlinked from `change`. Ignores changes that were visited or are newer than the view. */
   keep(change: Row, previous: Row): void {
     if (this.ports.versions.rows.modRevision(change) > this.newestRevision) return;
     this.kept.set(change, previous);
@@ -51,7 +51,7 @@ export class HistoryView {
     return revision <= this.newestRevision && (revision >= this.oldestRevision || this.keptRows.has(row));
   }
 
-  /** Visits the next change with what it replaced. */
+  /** Visits the next change and the version it replaced. */
   visitNewest(visit: (change: Row, previous: Row) => void): void {
     assert(this.left > 0, "view has no change left to visit");
     if (this.toVisit-- === 0) this.prefetch();
@@ -67,7 +67,7 @@ export class HistoryView {
     this.ports.onVisited(change);
   }
 
-  /** Ends the view: nothing is kept for it any more. It may be called again. */
+  /** Closes the view and releases what it retains. Idempotent. */
   close(): void {
     if (this.closed) return;
     this.closed = true;

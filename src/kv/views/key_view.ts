@@ -1,7 +1,7 @@
 /**
- * The live keys as they were at one moment, visited once in their order while commands go on changing them. Costs nothing
- * to open: the versions are those of the key space, but for the ones that a command replaced or removed meanwhile, which
- * are kept here until they have been visited.
+ * A point-in-time view of the live keys, visited once in order while commands keep changing them. Opening it is free,
+ * because it shares its versions with the key space. A version that a command replaces or removes meanwhile is retained
+ * here until it has been visited.
  */
 import { assert } from "../../lib/assert.ts";
 import {
@@ -19,9 +19,9 @@ export class KeyView {
   readonly keyCount: number;
   /** The last key visited; none before the first. */
   private last: KeyNumber = noKey;
-  /** The versions of the view that the key space has no more, of keys that are not visited yet. */
+  /** The retained versions of unvisited keys that have since been overwritten or deleted. */
   private readonly kept = new Map<KeyNumber, Row>();
-  /** The keys that were looked for, and how many of them were visited. */
+  /** The prefetched keys, and how many of them were visited. */
   private readonly ahead = new PrefetchBatch();
   private visited = 0;
   /** The keys after them; null before the first visit. */
@@ -36,7 +36,7 @@ export class KeyView {
     this.keyCount = of.order.size;
   }
 
-  /** To be called before the newest version of a key is replaced or removed. Versions newer than the view are ignored. */
+  /** Call before the newest version of a key is replaced or removed. Ignores versions newer than the view. */
   keep(row: Row): void {
     const { table, versions } = this.ports;
     const { rows } = versions;
@@ -52,7 +52,7 @@ export class KeyView {
     return rows.modRevision(row) <= this.of.revision && this.kept.get(rows.key(row)) === row;
   }
 
-  /** Visits the keys that were not visited yet, until `visit` returns false. Returns whether all of them are visited now. */
+  /** Visits the remaining keys until `visit` returns false. Returns whether all keys have been visited. */
   visit(visit: (row: Row) => boolean): boolean {
     const { ahead } = this;
     while (this.visited < ahead.count || this.prefetch()) {
@@ -64,7 +64,7 @@ export class KeyView {
     return true;
   }
 
-  /** Ends the view: nothing is kept for it any more. It may be called again. */
+  /** Closes the view and releases what it retains. Idempotent. */
   close(): void {
     if (this.closed) return;
     this.closed = true;

@@ -23,12 +23,12 @@ export class PinnedRows {
     this.rows.push(row);
   }
 
-  /** The next version, valid until the next command; none at the end. */
+  /** The next version, valid until the next command; `noRow` at the end. */
   take(): Row {
     return this.rows[this.taken++] ?? noRow;
   }
 
-  /** The version of `key` that has not been taken yet, or none. */
+  /** The version of `key` that has not been taken yet, or `noRow`. */
   find(key: KeyNumber): Row {
     const { table, versions } = this.memory;
     let low = this.taken;

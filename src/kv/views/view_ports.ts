@@ -1,12 +1,12 @@
-/** What views of a key space are made of, be it of its keys or of its history. */
+/** The dependencies of key views and history views. */
 import type { KeyTable, Row, Versions } from "../memory/mod.ts";
 
 export interface ViewPorts {
-  /** No number of a key may be given to another until the view is closed. */
+  /** Key numbers must not be reused until the view is closed. */
   readonly table: KeyTable;
-  /** What the versions of a view say must stay there as long as they are the newest ones of their keys, or the view holds them. */
+  /** A version in the view must stay readable while it is its key's newest version or the view retains it. */
   readonly versions: Versions;
-  /** Called for each version that the view held until it was visited. */
+  /** Called after the view has visited a version that it retained. */
   readonly onVisited: (row: Row) => void;
   /** Called once, with the view. */
   readonly onClose: (view: object) => void;

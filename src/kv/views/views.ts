@@ -1,6 +1,7 @@
 /**
- * The open views of a key space. Each is told of a change before it is made. A version that only views need stays until they
- * have visited it, and no longer: a view of many keys is open for seconds, in which most of them may be overwritten.
+ * The open views of a key space. Each is notified of a change before it is made. A version that only views need is
+ * freed as soon as they have visited it, because a large view stays open for seconds, during which most keys may be
+ * overwritten.
  */
 import { HistoryView } from "./history_view.ts";
 import { type KeyNumber, type KeyTable, noRow, type OrderedKeys, type Row, type Versions } from "../memory/mod.ts";
@@ -39,14 +40,14 @@ export class Views {
     return this.keyViews.length + this.historyViews.length > 0;
   }
 
-  /** Of the keys in `order`, which is not changed any more, as they are now, at `revision`. */
+  /** Opens a view of the keys in `order` at the current `revision`. `order` must not change afterwards. */
   openKeys(order: OrderedKeys<KeyNumber>, revision: number): KeyView {
     const view = new KeyView({ order, revision }, this.ports);
     this.keyViews = [...this.keyViews, view];
     return view;
   }
 
-  /** Of `changes`, the oldest first, which are taken over. */
+  /** Opens a view of `changes`, oldest first, and takes ownership of the array. */
   openHistory(changes: Int32Array): HistoryView {
     const view = new HistoryView(changes, this.ports);
     this.historyViews = [...this.historyViews, view];
@@ -68,18 +69,18 @@ export class Views {
     for (const view of this.keyViews) view.keep(row);
   }
 
-  /** To be called before `previous` is cut off from `change`, which replaced it. */
+  /** To be called before `previous` is unlinked from `change`, which replaced it. */
   keepReplaced(change: Row, previous: Row): void {
     for (const view of this.historyViews) view.keep(change, previous);
   }
 
-  /** Only views need the version `row`. */
+  /** Frees `row` as soon as no view needs it. */
   forget(row: Row): void {
     if (this.isNeeded(row)) this.forgotten.add(row);
     else this.drop(row);
   }
 
-  /** Only views need `key`, of which there is no version. */
+  /** Removes `key`, which has no versions left, as soon as no view is open. */
   forgetKey(key: KeyNumber): void {
     if (this.areOpen) this.gone.add(key);
     else this.deleteKey(key);
@@ -104,14 +105,14 @@ export class Views {
     return false;
   }
 
-  /** A view needs `row` no more. */
+  /** Called when a view no longer needs `row`. */
   private reconsider(row: Row): void {
     if (!this.forgotten.has(row) || this.isNeeded(row)) return;
     this.forgotten.delete(row);
     this.drop(row);
   }
 
-  /** A view may be closed before it has visited all. */
+  /** A view may be closed before it has visited everything. */
   private onClose(closed: object): void {
     this.keyViews = this.keyViews.filter((view) => view !== closed);
     this.historyViews = this.historyViews.filter((view) => view !== closed);
