@@ -1,16 +1,16 @@
 /**
- * The simulator: real nodes in virtual time, with everything around them drawn from a seed.
+ * The simulator: real nodes in virtual time, with their whole environment derived from a seed.
  *
- * - `run/` draws the {@link Plan} of a seed (which faults, sizes and limits) and carries it out: {@link runSeed}. Clients and
- *   faults run side by side; then a majority is healed and has to work again.
+ * - `run/` derives the {@link Plan} of a seed (its faults, sizes and limits) and executes it: {@link runSeed}. Clients
+ *   and faults run concurrently; then a majority is healed and must work again.
  * - `world/` is what a node runs on: hosts with simulated disks and clocks, and the network between them.
- * - `faults/` breaks parts of the world, `workload/` holds the clients and what they ask for.
- * - `model/` is the reference store: what each answer should have been, computed from the log a second time.
- * - `checks/` compares nodes with each other and with their disks (`checks/safety.ts`), judges what clients saw
+ * - `faults/` breaks parts of the world, and `workload/` holds the clients and their requests.
+ * - `model/` is the reference store, which independently computes each expected response from the log.
+ * - `checks/` compares nodes with each other and with their disks (`checks/safety.ts`), checks the client history
  *   (`checks/linearizability.ts`), and requires that a healed majority makes progress (`checks/liveness.ts`).
  * - `machine/` runs an application's state machine on the same network, disks and clocks: `proa/raft/testing`.
  *
- * Nothing enters a run but its seed and its {@link PlanOverrides}, so every run can be repeated.
+ * A run depends only on its seed and its {@link PlanOverrides}, so every run is reproducible.
  */
 export { type FaultName, faultNames, type Plan, type PlanOverrides } from "./run/plan.ts";
 export { type RunResult, runSeed } from "./run/simulation.ts";

@@ -1,8 +1,8 @@
-/** What nodes apply, and the states that they come to: the same in each incarnation of each node (I5 of the rules). */
+/** Checks that every incarnation of every node applies the same entries and reaches the same states (rule I5). */
 import type { Entry, Index, Term } from "../../raft/mod.ts";
 import { check } from "../run/violation.ts";
 
-/** What every node must apply at one index, and come to. */
+/** The entry that every node must apply at one index, and the resulting state. */
 interface Applied {
   readonly term: Term;
   readonly checksum: number;
@@ -13,10 +13,13 @@ export class AppliedEntries {
   /** `applied[i]` is entry i + 1. */
   private readonly applied: Applied[] = [];
 
-  /** `commitIndex` tells the last index that any node ever knew to be committed. */
+  /** `commitIndex` returns the highest index that any node ever knew to be committed. */
   constructor(private readonly commitIndex: () => Index) {}
 
-  /** I5: every incarnation of every node applies the same entries in the same order, without a gap, and comes to the same state. */
+  /**
+   * I5: every incarnation of every node applies the same entries in the same order, without gaps, and reaches the same
+   * state.
+   */
   onApplied(entry: Entry, stateHash: string): void {
     const { index, term, checksum } = entry;
     check(index <= this.commitIndex(), "I5", () => `${index}@${term} was applied before it was committed (I5)`);
@@ -38,7 +41,7 @@ export class AppliedEntries {
     check(known.stateHash === stateHash, "C5", () => `the states after entry ${index} differ (C5)`);
   }
 
-  /** S7: a state that came as an image is the one that the entries lead to. */
+  /** S7: a state restored from an image equals the state that the entries produce. */
   onRestored(index: Index, stateHash: string): void {
     const known = this.applied[index - 1];
     check(known !== undefined, "S1", () => `a snapshot of ${index}, which no node has applied (S1)`);

@@ -1,6 +1,7 @@
 /**
- * Every configuration of a run, from the entries that reach a disk and those that are committed: which one is in force where,
- * and which others may come to be. Checks that any two of them share a voter in all their quorums (I11).
+ * Tracks every configuration of a run, from the entries that are written and committed: which one is in force at each
+ * index, and which others may still take effect. Checks that the quorums of any two that can be active together
+ * intersect (I11).
  */
 import { assert } from "../../lib/assert.ts";
 import {
@@ -16,28 +17,28 @@ import { membershipCodec } from "../../wire/mod.ts";
 import { quorumsMeet } from "./quorums.ts";
 import { check } from "../run/violation.ts";
 
-/** A configuration and the entry with which it came; index 0 for the one that a cluster is founded with. */
+/** A configuration and the entry that introduced it; index 0 for the initial configuration. */
 export interface Configured extends EntryId {
   readonly membership: Membership;
 }
 
-/** What is known of all logs together. */
+/** The combined knowledge of all logs. */
 export interface LogBook {
-  /** The term of the entry right before `id`, which was handed to a disk at some time. */
+  /** The term of the entry preceding `id`. `id` must have been submitted to a disk at some time. */
   readonly termBefore: (id: EntryId) => Term;
   readonly isCommitted: (id: EntryId) => boolean;
 }
 
 export class Configurations {
-  /** All that were ever handed to a disk and changed the members, by their entries. */
+  /** Every configuration ever submitted to a disk that changed the members, by entry. */
   private readonly known = new Map<string, Configured>();
-  /** All that were ever handed to a disk, those included that only bind members to their directories. */
+  /** Every configuration ever submitted to a disk, including those that only bind members to data directories. */
   private readonly written = new Map<string, Membership>();
   /** By member, the committed entry that binds it to its directory. */
   private readonly bindings = new Map<NodeId, EntryId>();
-  /** Invariant: indexes rise; all but the last are of the past. */
+  /** Invariant: indexes increase, and only the last configuration is current. */
   private readonly committed: Configured[];
-  /** Those that follow the committed one in some log: each may still be committed. */
+  /** Configurations that follow the committed one in some log. Each may still be committed. */
   private pending: Configured[] = [];
 
   constructor(
@@ -47,53 +48,54 @@ export class Configurations {
     this.committed = [{ index: 0, term: 0, membership: founders }];
   }
 
-  /** The last one that is committed. */
+  /** The latest committed configuration. */
   get current(): Configured {
     const current = this.committed.at(-1);
     assert(current !== undefined, "a cluster is founded with a configuration");
     return current;
   }
 
-  /** How many came to be committed. */
+  /** How many configuration changes were committed. */
   get changes(): number {
     return this.committed.length - 1;
   }
 
-  /** All by which an entry may still be committed or a leader elected. */
+  /** Every configuration under which an entry may still be committed or a leader elected. */
   get inForce(): readonly Membership[] {
     return [this.current, ...this.pending].map(({ membership }) => membership);
   }
 
-  /** The one that decides about entry `index`, which must be committed. */
+  /** The configuration that governs entry `index`, which must be committed. */
   at(index: Index): Membership {
     const configured = this.committed.findLast((one) => one.index <= index);
     assert(configured !== undefined, "a cluster is founded with a configuration");
     return configured.membership;
   }
 
-  /** Whether one with exactly these members was ever committed. */
+  /** Whether a configuration with exactly these members was ever committed. */
   wasCommitted(membership: Membership): boolean {
     const text = membersText(membership);
     return this.committed.some((one) => membersText(one.membership) === text);
   }
 
   /**
-   * I11: a leader begins a change only where the last one is committed, and each majority that it needs is needed by all that may
-   * be in force. Rule P13: no removed node comes back. `lastTerm` is the term of the entry before.
+   * I11: a leader starts a change only after the previous one is committed, and the new quorums intersect those of
+   * every configuration that may be in force. Rule P13: a removed node never returns. `lastTerm` is the term of the
+   * preceding entry.
    */
   onWritten(id: EntryId, payload: Uint8Array, lastTerm: Term): void {
     const membership = membershipCodec.decode(payload);
     const configured = { index: id.index, term: id.term, membership };
     this.written.set(nameOf(id), membership);
     const before = this.before({ index: id.index - 1, term: lastTerm });
-    if (membersText(membership) === membersText(before.membership)) return; // it binds some to their directories, and changes no quorum
+    if (membersText(membership) === membersText(before.membership)) return; // only binds directories; no quorum changes
     check(this.committed.includes(before), "I11", () => {
       return `${nameOf(id)} changes the members, and so does ${nameOf(before)}, which is not committed (I11)`;
     });
     const back = membersOf(membership).filter((member) => before.membership.retired.includes(member));
     check(back.length === 0, "P13", () => `${nameOf(id)} takes n${back.join(", n")} back (P13)`);
     this.known.set(nameOf(id), configured);
-    if (before !== this.current) return; // by a leader that was deposed long ago: no other node will follow it
+    if (before !== this.current) return; // written by a long-deposed leader, which no node will follow
     for (const other of [this.current, ...this.pending]) {
       check(quorumsMeet(membership, other.membership), "I11", () => {
         return `${nameOf(id)} and ${nameOf(other)} can be active together, and their quorums do not intersect (I11)`;
@@ -116,17 +118,17 @@ export class Configurations {
     this.pending = [];
   }
 
-  /** Rules M1 and M12: a node uses the newest configuration in its log, committed or not, or by that of its snapshot. */
+  /** Rules M1 and M12: a node uses the newest configuration in its log, committed or not, or else its snapshot's. */
   checkActing({ id, membership, log }: Readonly<RaftState>): void {
     const configured = this.before(log.last);
-    // A node that joins knows no other before its log has a configuration: the first one is in no entry.
+    // A joining node knows no members until its log has a configuration, because the initial one is in no entry.
     if (configured.index === 0 && membership.voters.length === 0) return;
     check(membersText(membership) === membersText(configured.membership), "M1", () => {
       return `n${id} uses other members than ${nameOf(configured)}, the last configuration before ${nameOf(log.last)} in its log (M1)`;
     });
   }
 
-  /** The last configuration at or before `id`, in a log that leads to it. */
+  /** The last configuration at or before `id`, in a log that contains `id`. */
   private before(id: EntryId): Configured {
     let at = id;
     while (at.index > 0 && !this.logs.isCommitted(at)) {
@@ -140,7 +142,7 @@ export class Configurations {
   }
 }
 
-/** Equal for configurations that differ in nothing but the directories of their members. */
+/** Equal for configurations that differ only in their members' data directories. */
 function membersText(membership: Membership): string {
   const { voters, outgoing, learners, learnersNext, retired, servers } = membership;
   return JSON.stringify([voters, outgoing, learners, learnersNext, retired, servers]);

@@ -1,4 +1,4 @@
-/** What the liveness checks work with: the machines that were healed, their leader, and a client of their own. */
+/** Shared by the liveness checks: the healed machines, their leader, and a dedicated client. */
 import type { Random } from "../../lib/random.ts";
 import type { Node } from "../../node/mod.ts";
 import { type GroupId, type Membership, membersOf, type Millis } from "../../raft/mod.ts";
@@ -8,12 +8,12 @@ import type { Host } from "../world/host.ts";
 import { notHanging } from "../workload/operations.ts";
 import { valueIdBytes } from "../workload/versions.ts";
 
-/** Lets time pass until a condition holds; false when it did not by the deadline. */
+/** Advances time until a condition holds. Returns false if the deadline passes first. */
 export type RunUntil = (condition: () => boolean, deadline: Millis) => boolean;
 
 export interface Healed {
   readonly cluster: Cluster;
-  /** The members that are whole: a majority of the voters, and perhaps learners. */
+  /** The healthy members: a majority of the voters, and possibly learners. */
   readonly core: readonly Host[];
   /** The final configuration: no more changes are requested. */
   readonly membership: Membership;
@@ -23,8 +23,8 @@ export interface Healed {
 }
 
 /**
- * The leader that all members among `hosts` follow, once it knows what is committed and no change of members is in progress.
- * Machines among them that are no members do not matter.
+ * The leader that all members among `hosts` follow, once it knows the commit index and no membership change is in
+ * progress. Non-members are ignored.
  */
 export function leaderOf(hosts: readonly Host[]): Host | null {
   const leaders = hosts.filter((host) => host.isUp && host.state.role.kind === "leader");
@@ -44,10 +44,10 @@ export function membersAmong(hosts: readonly Host[], membership: Membership): re
   return hosts.filter(({ id }) => members.includes(id));
 }
 
-/** Values from here on are those of the writes that prove that the cluster works. */
+/** Values from here on are reserved for probe writes, which prove that the cluster works. */
 const probeValue = 0xffff_0000;
 
-/** Puts values that no client uses, and records what becomes of them like any client. */
+/** Puts values that no client uses, and records the outcomes in the history like any client. */
 export class ProbeWriter {
   private value = probeValue;
 
@@ -56,7 +56,7 @@ export class ProbeWriter {
     private readonly group: GroupId = 0,
   ) {}
 
-  /** Asks `host` to put the next value; `onEnd` hears whether it was applied. False when the machine was down. */
+  /** Puts the next value through `host` and tells `onEnd` whether it was applied. False if the machine is down. */
   put(host: Host | null, onEnd: (applied: boolean) => void): boolean {
     const { history } = this.cluster.groups.of(this.group);
     const commands: readonly Command[] = [

@@ -1,4 +1,4 @@
-/** All requests of clients and their answers, in the order of calls and returns. Judges only what can be judged at once. */
+/** Records all client requests and responses in call and return order. Runs only the checks that need no search. */
 import type { Index } from "../../raft/mod.ts";
 import type { CommandAnswer, ReadAnswer } from "../workload/answers.ts";
 import type { Command } from "../workload/commands.ts";
@@ -13,7 +13,7 @@ export type Moment = number;
 export interface WriteRecord {
   readonly commands: readonly Command[];
   readonly call: Moment;
-  /** Every answer before the call rests on entries up to here. */
+  /** The highest index that any response before the call reflected. */
   readonly floor: Index;
   /** Infinity while its outcome is unknown. */
   returned: Moment;
@@ -27,16 +27,16 @@ export interface ReadRecord {
   readonly call: Moment;
   readonly floor: Index;
   returned: Moment;
-  /** Null while it is not answered. */
+  /** Null until the response arrives. */
   found: readonly FoundKey[] | null;
 }
 
 export class History {
   readonly writes: WriteRecord[] = [];
-  /** The linearizable ones. */
+  /** Linearizable reads only. */
   readonly reads: ReadRecord[] = [];
   private moment: Moment = 0;
-  /** The greatest index that an answer so far rests on. */
+  /** The highest index that any response so far reflected. */
   private greatest: Index = 0;
 
   /** `keys` are all keys that clients use, in order. */
@@ -45,7 +45,7 @@ export class History {
     private readonly keys: readonly string[],
   ) {}
 
-  /** No answer to what is asked from now on may rest on less. */
+  /** The response to any later request must reflect at least this index. */
   get floor(): Index {
     return this.greatest;
   }
@@ -63,7 +63,7 @@ export class History {
     return record;
   }
 
-  /** The write took effect: nothing that was answered before the call comes after it in the log. */
+  /** The write took effect. It must follow, in the log, everything that was acknowledged before the call. */
   endWrite(record: WriteRecord, told: { readonly index: Index; readonly answers: readonly CommandAnswer[] }): void {
     check(
       told.index > record.floor,
@@ -88,7 +88,7 @@ export class History {
     return record;
   }
 
-  /** The read is answered: nothing that was answered before it was asked for is missing. */
+  /** The read returned. It must reflect everything that was acknowledged before the call. */
   endRead(record: ReadRecord, answer: ReadAnswer): void {
     this.checkFloor(record.floor, answer.index);
     this.checkStale(record.query, answer);
@@ -96,7 +96,7 @@ export class History {
     record.found = answer.found;
   }
 
-  /** An answer that rests on `index`, to what was asked for when all before it rested on `floor`. */
+  /** Checks a response that reflects `index` against the `floor` at the time of its request. */
   checkFloor(floor: Index, index: Index): void {
     check(
       index >= floor,
@@ -106,7 +106,7 @@ export class History {
     this.greatest = Math.max(this.greatest, index);
   }
 
-  /** A stale read promises only that it was true once. */
+  /** A stale read only guarantees a result that was correct at some time. */
   checkStale(query: Query, answer: ReadAnswer): void {
     this.reference.checkAnswer(query, answer);
   }

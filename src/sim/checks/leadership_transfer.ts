@@ -1,15 +1,15 @@
-/** Checks that a leader hands leadership over on request although writes go on (rule T1), once faults are over. */
+/** Checks that, after the faults end, a leader transfers leadership on request while writes continue (rule T1). */
 import { pick } from "../run/random_draws.ts";
 import { type Healed, leaderOf } from "./healed.ts";
 import type { Host } from "../world/host.ts";
 import { check } from "../run/violation.ts";
 
-/** A slow disk may make one or two of them fail. */
+/** A slow disk may make one or two attempts fail. */
 const triesMax = 3;
-/** How long a try may take, in election timeouts: the leader gives up after one, its caller after two. */
+/** The time limit of an attempt, in election timeouts. The leader gives up after one, its caller after two. */
 const tryTimeouts = 4;
 
-/** Asks the leader to hand over to another voter of the core, if there is one, until one try succeeds. The core must have a leader. */
+/** Requests a transfer to another voter of the core, if any, until an attempt succeeds. The core must have a leader. */
 export function proveTransfer(healed: Healed): void {
   const { cluster, core, membership, random, runUntil } = healed;
   const { timeline, plan } = cluster;
@@ -25,7 +25,7 @@ export function proveTransfer(healed: Healed): void {
   check(false, "T1", () => `${triesMax} transfers failed although nothing was wrong in the core (T1)`);
 }
 
-/** Whether the target led the very next term. */
+/** Returns whether the target became leader in the very next term. */
 function tryTransfer(
   healed: Healed,
   { leader, target, deadline }: { readonly leader: Host; readonly target: Host; readonly deadline: number },
@@ -48,7 +48,7 @@ function tryTransfer(
   return seen.succeeded;
 }
 
-/** Writes to `host` again and again, as fast as it could answer. Returns how to end that. */
+/** Writes to `host` repeatedly, as fast as it could respond. Returns a function that stops the writes. */
 function keepWriting({ cluster, writer }: Healed, host: Host): () => void {
   const { timeline, plan } = cluster;
   let isOver = false;

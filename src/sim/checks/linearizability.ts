@@ -1,6 +1,6 @@
 /**
- * Decides whether a history of calls and returns could have come from one object that does one thing at a time (I9): the
- * search of Wing and Gong with the memory of Lowe, which never looks twice at the same calls done with the same outcome.
+ * Decides whether a history of calls and returns is linearizable (I9). Uses the search of Wing and Gong with Lowe's
+ * memoization, which never revisits the same set of linearized calls with the same state.
  */
 import { assert } from "../../lib/assert.ts";
 
@@ -12,17 +12,17 @@ export interface Operation<Input> {
   readonly input: Input;
 }
 
-/** What the object does, one thing at a time. States must be values that `===` compares. */
+/** The sequential specification of the object. States must be comparable with `===`. */
 export interface Model<State extends string | number, Input> {
   readonly initial: State;
   /** The state after `input` with the outcome that it reports; null if it cannot have that outcome in `state`. */
   step(state: State, input: Input): State | null;
 }
 
-/** `undecided`: the search was given up after the most steps that it may take. */
+/** `undecided`: the search reached its step limit. */
 export type Verdict = "linearizable" | "violation" | "undecided";
 
-/** A call or a return, in a list of both by their moments. */
+/** A call or a return, in a list of both ordered by time. */
 interface Point {
   readonly operation: number;
   /** Null for a return. */
@@ -47,7 +47,7 @@ export function checkLinearizability<State extends string | number, Input>(
   let point = head.next;
   for (let steps = 0; returnsLeft > 0;) {
     if (point === null || !point.isCall) {
-      // A call that has returned must have been chosen before this point: take back the latest choice and try another.
+      // A call must be linearized before its return. Backtrack: undo the latest choice and try another.
       const last = chosen.pop();
       if (last === undefined) return "violation";
       state = last.before;
@@ -80,7 +80,10 @@ export function checkLinearizability<State extends string | number, Input>(
   return "linearizable";
 }
 
-/** Tells which operations are done and what came of them. Those that are done lie almost all in front, so that few words say it. */
+/**
+ * The memoization key: the state and the set of linearized operations. That set is mostly a prefix, so a few words
+ * encode it.
+ */
 function nameOf(state: string | number, done: Uint32Array): string {
   let first = 0;
   while (first < done.length && done[first] === 0xffff_ffff) first++;
@@ -91,7 +94,7 @@ function nameOf(state: string | number, done: Uint32Array): string {
   return name;
 }
 
-/** All calls and returns in the order of their moments, after a head that is neither. */
+/** Links all calls and returns in time order, after a sentinel head. */
 function listOf(operations: readonly Operation<unknown>[]): Point {
   const points: { readonly moment: number; readonly point: Point }[] = [];
   operations.forEach(({ call, returned }, operation) => {

@@ -1,6 +1,6 @@
 /**
- * The second phase of a run: a majority is healed, the rest stays broken, and within a bound the healed ones
- * must agree on a leader, take a write, come to the same state, and stay in peace (I12).
+ * The second phase of a run: a majority is healed and the rest stays broken. Within a time bound, the healed nodes must
+ * agree on a leader, accept a write, converge, and keep their leader (I12).
  */
 import type { Random } from "../../lib/random.ts";
 import type { EntryId, Millis, NodeId, Term } from "../../raft/mod.ts";
@@ -15,20 +15,23 @@ import { proveSpaces } from "./spaces.ts";
 import { proveTransfer } from "./leadership_transfer.ts";
 import { check } from "../run/violation.ts";
 
-/** The bound, in election timeouts: many times what a good run needs, because elections may be split by bad luck. */
+/** The bound, in election timeouts. It is many times what a good run needs, because votes can split by chance. */
 const boundTimeouts = 60;
-/** What a piece of a snapshot takes to arrive and be acknowledged, in times of the network and turns of the nodes. */
+/** The time to deliver and acknowledge one snapshot chunk, in multiples of network delay plus turn time. */
 const pieceTimes = 4;
-/** How long a cluster that has healed must stay as it is, in election timeouts. */
+/** How long a healed cluster must remain stable, in election timeouts. */
 const peaceTimeouts = 3;
 
-/** Heals a majority and proves that it works. `runUntil` lets time pass until a condition holds; false at the deadline. */
+/**
+ * Heals a majority and checks that it works. `runUntil` advances time until a condition holds, and returns false at the
+ * deadline.
+ */
 export function proveLiveness(cluster: Cluster, runUntil: RunUntil): void {
   const { plan, timeline, network, safety } = cluster;
   const random = streamOf(plan.seed, "liveness");
   const whole = chooseWhole(cluster, random);
   const mend = heal(cluster, whole, random);
-  // Disks that were slow still have to catch up, for each write that was begun then takes as long as it would have then.
+  // Slow disks still have to catch up, because writes that started during the fault keep their latency.
   const backlogMs = Math.max(0, ...whole.map(({ disk }) => disk.backlogMs));
   const boundMs = backlogMs + boundTimeouts * plan.limits.electionTimeoutMs + snapshotMs(cluster);
   const deadline = timeline.now + boundMs;
@@ -54,9 +57,9 @@ export function proveLiveness(cluster: Cluster, runUntil: RunUntil): void {
   const groups = [0, ...proveSpaces(healed, must)];
   must(() => whole.every((host) => host.hasAnswered(groups)), "requests are not answered");
   must(() => core.every((host) => host.disk.isIdle), "a disk has writes in flight");
-  // The datagram transport holds old messages, too: for one lifetime in its queue and one more while it retransmits.
+  // The datagram transport also holds old messages: for one lifetime in its queue and one more in retransmission.
   if (plan.datagrams !== null) runUntil(() => false, timeline.now + 2 * plan.datagrams.limits.urgentLifeMs);
-  network.loseAll(); // what was sent long ago may still end a term, and is no fault of the leader
+  network.loseAll(); // a stale message could still end a term, through no fault of the leader
   must(() => leaderOf(core) !== null, "there is no leader");
   const terms = new Map(cluster.up.map(({ id, state }) => [id, state.term]));
   proveTransfer(healed);
@@ -64,17 +67,17 @@ export function proveLiveness(cluster: Cluster, runUntil: RunUntil): void {
   keepPeace(healed, mend, terms);
 }
 
-/** What it may take to send the biggest snapshot in the smallest pieces, one after the other. */
+/** The time allowed for sending the largest snapshot, one chunk after the other. */
 function snapshotMs({ plan, up }: Cluster): Millis {
   const bytes = Math.max(0, ...up.map(({ state }) => state.snapshot?.bytes ?? 0));
   return Math.ceil(bytes / plan.limits.chunkBytesMax) * pieceTimes * (plan.delayMs + plan.turnMs);
 }
 
 /**
- * Whether none of `hosts` can win an election any more, whatever happens: by the configuration that it knows, with those
- * whose logs are no newer than its own. Raft can come to this when a leader is gone for good while a change of the members
- * is under way: a voter whose agreement it needs, and which does not know of it, has entries that only the lost leader had.
- * Where all know the same configuration it cannot.
+ * Whether none of `hosts` can ever win an election, under the configuration that it knows and with the votes of nodes
+ * whose logs are no newer than its own. Raft can reach this state if a leader is lost permanently during a membership
+ * change: a required voter that does not know of the change holds entries that only the lost leader had. It cannot
+ * happen if all nodes know the same configuration.
  */
 function isDeadEnd(hosts: readonly Host[]): boolean {
   const [first, ...others] = hosts.map(({ state }) => state.log.memberships.currentIndex);
@@ -92,8 +95,8 @@ function isDeadEnd(hosts: readonly Host[]): boolean {
 }
 
 /**
- * Draws the machines to heal: enough to decide under every configuration that may turn out to be in force. Others may be
- * members or not, or may have left.
+ * Chooses the machines to heal: a quorum under every configuration that may turn out to be in force. The others may be
+ * members, non-members or removed nodes.
  */
 function chooseWhole(cluster: Cluster, random: Random): readonly Host[] {
   const sound = cluster.hosts.filter((host) => !host.isLost);
@@ -108,8 +111,9 @@ function chooseWhole(cluster: Cluster, random: Random): readonly Host[] {
 }
 
 /**
- * A leader that a majority hears stays, whichever other node comes back, has left (rule M11), or is cut off from it alone (rules E2 and E3).
- * It steps down only for nodes that were ahead of it, in `terms`, because they won a vote and were then cut off (rule E4).
+ * A leader in contact with a majority keeps leading, even if another node returns, was removed (rule M11), or is cut
+ * off from the leader alone (rules E2 and E3). It steps down only for a node whose term in `terms` was already higher,
+ * because that node won a vote and was then cut off (rule E4).
  */
 function keepPeace(healed: Healed, mend: () => readonly NodeId[], terms: ReadonlyMap<NodeId, Term>): void {
   const { cluster, core, random, runUntil } = healed;
@@ -135,7 +139,7 @@ function keepPeace(healed: Healed, mend: () => readonly NodeId[], terms: Readonl
   );
 }
 
-/** Cuts the leader off from one of `core`, where that leaves it a majority: no node has a longer log than the one it cuts off. */
+/** Cuts the leader off from one node of `core`, if a majority remains. No node has a longer log than that one. */
 function estrange({ cluster, core, membership, random }: Healed, leader: Host): Host | null {
   const { ids, network, trace } = cluster;
   const dispensable = core.filter(
@@ -151,7 +155,7 @@ function estrange({ cluster, core, membership, random }: Healed, leader: Host): 
   return victim;
 }
 
-/** Heals `core` and breaks the others. Returns how to reconnect those that were cut off, and which they are. */
+/** Heals `core` and breaks the others. Returns a function that reconnects the isolated nodes and lists them. */
 function heal(cluster: Cluster, core: readonly Host[], random: Random): () => readonly NodeId[] {
   const { plan, network, hosts, ids, trace } = cluster;
   network.conditions = calm(plan.delayMs);
@@ -161,7 +165,7 @@ function heal(cluster: Cluster, core: readonly Host[], random: Random): () => re
   trace.note(core.length, () => `healed: n${core.map(({ id }) => id).join(", n")} of ${ids.length}`);
   const cuts = new Map<NodeId, () => void>();
   for (const host of hosts) {
-    // A node that has lost its directory may come back at any time.
+    // A node that has lost its data directory may come back at any time.
     if (core.includes(host) || (host.isWiped && happens(random, 0.5))) continue;
     const defect = pick(random, ["down", "cut off", "cut off", "deaf", "mute", "asleep"] as const);
     trace.note(host.id, () => `n${host.id} is ${defect} permanently`);
@@ -182,7 +186,7 @@ function heal(cluster: Cluster, core: readonly Host[], random: Random): () => re
   };
 }
 
-/** The current leader must take a write; it is retried, as a client would. */
+/** The current leader must accept a write. The write is retried, as a client would retry it. */
 function writeOnce({ cluster, core, writer }: Healed, must: (condition: () => boolean, what: string) => void): void {
   const { timeline, plan } = cluster;
   let applied = false;
@@ -191,7 +195,7 @@ function writeOnce({ cluster, core, writer }: Healed, must: (condition: () => bo
   must(() => {
     if (applied || waits || timeline.now < retryAt) return applied;
     retryAt = timeline.now + plan.limits.electionTimeoutMs / 2;
-    waits = true; // until it ends, which may be at once
+    waits = true; // until the write ends, which may be synchronous
     const wasSent = writer.put(leaderOf(core), (wasApplied) => {
       waits = false;
       applied ||= wasApplied;
@@ -201,7 +205,7 @@ function writeOnce({ cluster, core, writer }: Healed, must: (condition: () => bo
   }, "no write was accepted");
 }
 
-/** Whether all of `core` have applied the same, and nothing is left to apply. */
+/** Whether all of `core` have applied the same entries, and nothing is left to apply. */
 function isConverged(core: readonly Host[]): boolean {
   const statuses = core.map((host) => host.node?.status(0));
   const [first] = statuses;

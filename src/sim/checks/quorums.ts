@@ -1,22 +1,22 @@
-/** Quorums as the simulator understands them: worked out from what they are, and with nothing that the core uses. */
+/** The simulator's quorum arithmetic, derived from the definition and sharing no code with the Raft core. */
 import type { Membership, NodeId } from "../../raft/mod.ts";
 
-/** The sets of voters of which each must agree by its majority. */
+/** The voter sets that each need a majority: two in a joint configuration, otherwise one. */
 export function halvesOf({ voters, outgoing }: Membership): readonly (readonly NodeId[])[] {
   return outgoing.length === 0 ? [voters] : [voters, outgoing];
 }
 
-/** Whether those of `voters` for which `agrees` holds are a majority. An empty set is none. */
+/** Whether `agrees` holds for a majority of `voters`. An empty set has no majority. */
 export function isMajority(voters: readonly NodeId[], agrees: (id: NodeId) => boolean): boolean {
   return 2 * voters.filter(agrees).length > voters.length;
 }
 
-/** Whether those for which `agrees` holds decide under `membership`. */
+/** Whether the nodes for which `agrees` holds form a quorum of `membership`. */
 export function decides(membership: Membership, agrees: (id: NodeId) => boolean): boolean {
   return halvesOf(membership).every((half) => isMajority(half, agrees));
 }
 
-/** Whether each quorum of one shares a voter with each of the other. Tries every set of voters, so there must not be many. */
+/** Whether every quorum of `one` intersects every quorum of `other`. Exponential in the number of voters. */
 export function quorumsMeet(one: Membership, other: Membership): boolean {
   const ids = [...new Set([...halvesOf(one), ...halvesOf(other)].flat())];
   for (let set = 0; set < 2 ** ids.length; set++) {

@@ -1,4 +1,6 @@
-/** Each key as an object of its own for the check of linearizability: what was written to it, and what was read from it. */
+/**
+ * Models each key as a separate register for the linearizability check, with the writes to it and the reads from it.
+ */
 import { unreachable } from "../../lib/assert.ts";
 import type { CommandAnswer } from "../workload/answers.ts";
 import { valuesOf } from "../workload/commands.ts";
@@ -10,7 +12,7 @@ import type { Transaction } from "../workload/transactions.ts";
 import type { FoundKey, ValueId } from "../workload/versions.ts";
 import { check } from "../run/violation.ts";
 
-/** What a client did with one key, and the answer. */
+/** A client's operation on one key, and its result. */
 export type KeyInput =
   | { readonly kind: "read"; readonly value: ValueId }
   | {
@@ -20,7 +22,7 @@ export type KeyInput =
       readonly next: ValueId;
       /** `unknown` takes effect if its condition holds. */
       readonly outcome: "ok" | "failed" | "unknown";
-      /** Whether the key existed before, or its value, as far as the answer says. */
+      /** Whether the key existed before, and its previous value, if the response reveals them. */
       readonly existed: boolean | null;
       readonly seen: ValueId | null;
     };
@@ -49,7 +51,7 @@ export const keyModel: Model<ValueId, KeyInput> = {
   },
 };
 
-/** The operations on each key of a history. Writes that never took effect anywhere, as `reference` knows, are left out. */
+/** The operations on each key of a history. Omits writes that, according to `reference`, never took effect. */
 export function operationsByKey(
   history: History,
   keys: readonly string[],
@@ -66,10 +68,10 @@ export function operationsByKey(
   return operations;
 }
 
-/** Which value a revision of a key belongs to. */
+/** Maps a key and revision to its value. */
 type Revisions = ReadonlyMap<string, ValueId>;
 
-/** A key may go at any time since it was hung on a lease, while it has the value that it was given then. */
+/** A key may disappear at any time after it was attached to a lease, as long as it still has that put's value. */
 function addEndsOfLeases(
   operations: ReadonlyMap<string, Operation<KeyInput>[]>,
   history: History,
@@ -91,19 +93,21 @@ function addEndsOfLeases(
   }
 }
 
-/** What is known of a run besides the answers to one client. */
+/** What is known about a run beyond one client's responses. */
 interface Known {
   readonly values: Revisions;
   readonly reference: Reference;
 }
 
-/** A write of several commands is as many operations on its keys, all at the same time; the model has no need to know that they are one. */
+/**
+ * A write of several commands becomes that many concurrent operations. The model need not know that they are atomic.
+ */
 function addWrite(operations: ReadonlyMap<string, Operation<KeyInput>[]>, record: WriteRecord, known: Known): void {
   for (const [key, list] of operations) {
     const inputs = record.commands.flatMap((command, position) => {
       const answer = record.answers?.[position] ?? null;
       if (command.kind === "set" || command.kind === "lease") return [];
-      if (answer?.status === "leaseNotFound") return []; // it did nothing, whatever was there
+      if (answer?.status === "leaseNotFound") return []; // no effect, whatever the state
       if (command.kind === "txn") return inputsOfTxn(key, { command, answer }, known);
       return touches(command, key) ? [inputOf(command, answer, known.values)] : [];
     });
@@ -113,7 +117,7 @@ function addWrite(operations: ReadonlyMap<string, Operation<KeyInput>[]>, record
   }
 }
 
-/** Moments of a list must differ, so commands of one write to one key are a hair apart; their order stays open. */
+/** Moments must be distinct, so commands of one write to one key are offset slightly. They remain concurrent. */
 function spread(
   { call, returned }: { readonly call: Moment; readonly returned: Moment },
   fraction: number,
@@ -153,7 +157,9 @@ function inputOf(command: SimpleCommand, answer: CommandAnswer | null, values: R
   return { ...shared, ifValue, existed, seen: seen === nowhere ? null : seen };
 }
 
-/** What a transaction did with `key`: what its branch wrote and read, and what its conditions tell if they held. */
+/**
+ * A transaction's operations on `key`: its branch's writes and reads, and the reads implied by conditions that held.
+ */
 function inputsOfTxn(
   key: string,
   { command, answer }: { readonly command: Transaction; readonly answer: CommandAnswer | null },
@@ -184,7 +190,7 @@ function inputsOfTxn(
   return inputs;
 }
 
-/** The writes of a transaction whose outcome is unknown. The branch that ran is known by its values, if it has any. */
+/** The writes of a transaction whose outcome is unknown. The branch that ran is identified by its values, if any. */
 function branchThatRan(txn: Transaction, reference: Reference): readonly SimpleCommand[] {
   const branches = [txn.then, txn.else].map((branch) => branch.filter((operation) => !isQuery(operation)));
   const ran = branches.find((branch) => branch.some((one) => one.kind === "put" && reference.hasWritten(one.value)));
@@ -200,12 +206,12 @@ function unconditional(command: SimpleCommand, outcome: "ok" | "unknown"): KeyIn
   return { kind: "write", outcome, next, ifValue: null, existed: null, seen: null };
 }
 
-/** The value that `key` got with `revision`, if it was ever read. A revision that was never read is in no condition either. */
+/** The value written to `key` at `revision`, if a client observed it. Conditions use only observed revisions. */
 function valueOf(values: Revisions, key: string, revision: number): ValueId {
   return revision === 0 ? absent : (values.get(`${key}@${revision}`) ?? nowhere);
 }
 
-/** Which value each revision of a key belongs to, from all answers. */
+/** Collects the value of each revision of each key from all responses. */
 function valuesByRevision(history: History): Revisions {
   const values = new Map<string, ValueId>();
   const learn = (key: string, revision: number, value: ValueId): void => {

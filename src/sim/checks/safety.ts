@@ -1,7 +1,6 @@
 /**
- * What must hold of a whole group whatever happens (I1 to I8 and I11 of the rules): remembers every leader, entry, vote and commit
- * of a run and compares all that follows with them. Knows nothing of how the run is driven, and shares no code with
- * what it checks.
+ * The safety invariants of a group (rules I1 to I8 and I11). Records every leader, entry, vote and commit of a run, and
+ * checks all later events against them. Independent of how the run is driven, and shares no code with what it checks.
  */
 import type {
   DirectoryNumber,
@@ -22,37 +21,37 @@ import type { Durable } from "../world/disk.ts";
 import { decides, halvesOf } from "./quorums.ts";
 import { check } from "../run/violation.ts";
 
-/** An entry that was committed, and the term of the leader that first said so. */
+/** A committed entry's term, and the term of the leader that first committed it. */
 interface Committed {
   readonly term: Term;
   readonly byTerm: Term;
 }
 
-/** The leader of one term: its log when it began to lead is the beginning of its log until the term ends. */
+/** The leader of one term. Its log at election stays a prefix of its log until the term ends. */
 interface Leadership {
   readonly leader: NodeId;
   readonly terms: readonly Term[];
 }
 
-/** What the disks of the machines hold for sure at this moment. */
+/** What is currently durable on the machines' disks. */
 export interface Disks {
-  /** Of the disk that the machine runs on. */
+  /** The durable state of the disk that the machine is using. */
   readonly durableOf: (id: NodeId) => Durable;
-  /** Also of those that it has lost: no other node can know of that before it sends again. */
+  /** Includes lost disks, because no other node can know of the loss until the machine sends again. */
   readonly everHeld: (id: NodeId, entry: EntryId) => boolean;
 }
 
 export class Safety {
   readonly configurations: Configurations;
   private readonly leaderships = new Map<Term, Leadership>();
-  /** Entries that were ever handed to a disk, by term and index in one number. */
+  /** Every entry ever submitted to a disk, keyed by term and index packed into one number. */
   private readonly entries = new Map<number, { readonly lastTerm: Term; readonly checksum: number }>();
   private readonly votes = new Map<string, NodeId>();
   readonly applied = new AppliedEntries(() => this.commitIndex);
   /** `committed[i]` is entry i + 1. */
   private readonly committed: Committed[] = [];
 
-  /** `founders` is what the cluster begins with. */
+  /** `founders` is the initial configuration. */
   constructor(
     founders: Membership,
     private readonly disks: Disks,
@@ -73,7 +72,7 @@ export class Safety {
     return this.committed.length;
   }
 
-  /** I1 and I4: no other node ever led this term, and all that was committed before is in the leader's log. */
+  /** I1 and I4: no other node ever led this term, and the leader's log holds every entry committed before. */
   onLeader({ id, term, log }: Readonly<RaftState>): void {
     const leadership = this.leaderships.get(term);
     if (leadership !== undefined) {
@@ -91,7 +90,10 @@ export class Safety {
     });
   }
 
-  /** I2 and I3: a leader only appends; index and term name one entry, and one entry before it. `state` is that of the writer. */
+  /**
+   * I2 and I3: a leader only appends, and index and term identify an entry and its predecessor. `state` is the
+   * writer's.
+   */
   onWrite(state: Readonly<RaftState>, write: Persist, lastTerm: Term): void {
     const cutsOwn = state.role.kind === "leader" && write.truncateFrom !== null;
     check(!cutsOwn, "I2", () => `the leader of term ${state.term} cut its log from ${write.truncateFrom} on (I2)`);
@@ -115,8 +117,8 @@ export class Safety {
   }
 
   /**
-   * I4 and I7: what is committed stays, and is on the disks of a quorum when the first node says so. Rule L2: a leader
-   * commits by an entry of its own term. `seen` was the commit index before.
+   * I4 and I7: a committed entry stays committed, and is durable on a quorum when the first node commits it. Rule L2: a
+   * leader commits only through an entry of its own term. `seen` is the previous commit index.
    */
   onCommit({ id, role, term: ownTerm, log }: Readonly<RaftState>, seen: Index): void {
     const byTerm = log.termAt(log.commitIndex);
@@ -139,12 +141,12 @@ export class Safety {
     if (isNews) this.assertDurable({ index: log.commitIndex, term: byTerm });
   }
 
-  /** I7, from before it matters: what a leader counts as stored by another is on that disk (rules P2 and L11). */
+  /** An early check of I7: an entry that a leader counts as stored by a peer is on that disk (rules P2 and L11). */
   onLeading({ id, role, term, log }: Readonly<RaftState>): void {
     if (role.kind !== "leader") return;
     for (const [to, { matchIndex }] of role.progress) {
       const { hardState } = this.disks.durableOf(to);
-      // Under a later leader it may have lost what this one counted, and what is compacted here is committed anyway.
+      // A later leader may have truncated what this one counted, and compacted entries are committed anyway.
       if (hardState.term > term || matchIndex < log.firstIndex) continue;
       const counted = { index: matchIndex, term: log.termAt(matchIndex) };
       check(this.disks.everHeld(to, counted), "I7", () => {
@@ -153,7 +155,7 @@ export class Safety {
     }
   }
 
-  /** By the configuration that decides about this very entry, each half of it if there are two (rules L15 and M4). */
+  /** Requires a quorum of the configuration that governs this entry; both halves if it is joint (rules L15 and M4). */
   private assertDurable({ index, term }: EntryId): void {
     const holds = (id: NodeId): boolean => this.disks.everHeld(id, { index, term });
     const membership = this.configurations.at(index);
@@ -171,9 +173,9 @@ export class Safety {
   }
 
   /**
-   * I4 on a single disk: no committed entry is ever dropped from one, but for what a snapshot holds. A node that was never in
-   * the term of the leader that committed it has not been counted, and may follow an earlier leader with a different log until
-   * it hears of the later one.
+   * I4 on a single disk: a committed entry is never dropped unless a snapshot covers it. The exception is a node that
+   * never reached the term of the leader that committed the entry. It was not counted, and may follow an earlier leader
+   * with a different log until it learns of the later one.
    */
   onDropped(node: { readonly id: NodeId; readonly term: Term }, { index, term }: EntryId): void {
     const known = this.committed[index - 1];
@@ -181,7 +183,7 @@ export class Safety {
     check(!isCommitted, "I4", () => `n${node.id} dropped the committed entry ${index}@${term} (I4)`);
   }
 
-  /** I6: what is durable never goes back, not even after a restart. Rule P3: no entry on disk before its term. */
+  /** I6: durable state never regresses, even across a restart. Rule P3: no entry is on disk before its term. */
   onDurable(
     { id, directory }: { readonly id: NodeId; readonly directory: DirectoryNumber },
     before: HardState,
@@ -205,7 +207,7 @@ export class Safety {
     this.votes.set(name, vote);
   }
 
-  /** I6: a node starts with what its disk holds, nothing less and nothing else (rules P1 and P4). */
+  /** I6: a node starts with exactly what its disk holds (rules P1 and P4). */
   onBoot({ id, term, vote, log }: Readonly<RaftState>): void {
     const { hardState, terms } = this.disks.durableOf(id);
     const same = term === hardState.term && vote === hardState.vote;
@@ -222,13 +224,13 @@ export class Safety {
     );
   }
 
-  /** Rule M11: a node that knows it was removed requests no votes. `commitIndex` is how far it knows. */
+  /** Rule M11: a node that knows it was removed requests no votes. `commitIndex` is the node's own. */
   private checkCandidate(id: NodeId, commitIndex: Index): void {
     const hasLeft = this.configurations.at(commitIndex).retired.includes(id);
     check(!hasLeft, "M11", () => `n${id} campaigns although it knows that it was removed (M11)`);
   }
 
-  /** I8: what a message promises is on disk when it leaves. `commitIndex` is that of the sender. */
+  /** I8: the state that a message vouches for is durable when it is sent. `commitIndex` is the sender's. */
   onLeaving(message: Message, commitIndex: Index): void {
     const durable = this.disks.durableOf(message.from);
     const { term, vote } = durable.hardState;
@@ -265,11 +267,14 @@ export class Safety {
       case "TimeoutNow":
         promise(term > message.term || (term === message.term && vote === message.from), "its own vote");
         return;
-      default: // the others promise nothing
+      default: // other messages need no durable state
     }
   }
 
-  /** Whether entry `index` on this disk is that of the leader of `term`: what it found when it began to lead, then only its own. */
+  /**
+   * Whether entry `index` on this disk matches the log of the leader of `term`: its log at election, followed by its
+   * own entries.
+   */
   private holds({ terms }: Durable, term: Term, index: Index): boolean {
     const leadership = this.leaderships.get(term);
     return index === 0 || (leadership !== undefined && terms[index - 1] === (leadership.terms[index - 1] ?? term));

@@ -1,4 +1,7 @@
-/** The spaces of a healed cluster: each that has a majority left elects, takes a write, and comes to one state (I12). */
+/**
+ * Checks the spaces of a healed cluster: each that still has a majority elects a leader, accepts a write and converges
+ * (I12).
+ */
 import type { GroupId } from "../../raft/mod.ts";
 import { check } from "../run/violation.ts";
 import type { Cluster } from "../world/cluster.ts";
@@ -18,7 +21,7 @@ export function checkNoSpaceStranded({ groups, safety, up }: Cluster): void {
   }
 }
 
-/** Returns the groups that were proved. */
+/** Returns the groups that were checked. */
 export function proveSpaces(
   { cluster, core }: Healed,
   must: (condition: () => boolean, what: string) => void,
@@ -31,7 +34,7 @@ export function proveSpaces(
   return decidable;
 }
 
-/** Whether the group can decide by `core` alone, in each configuration that may be in force. */
+/** Whether `core` alone is a quorum of the group, in every configuration that may be in force. */
 function hasMajority({ groups }: Cluster, group: GroupId, core: readonly Host[]): boolean {
   const watched = [...groups.all].find((one) => one.group === group);
   if (watched === undefined) return false; // no founder is left

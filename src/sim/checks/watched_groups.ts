@@ -1,4 +1,6 @@
-/** What is known of each group of a run, whether it still exists or not: the rules that watch over it, what clients saw, and a plain store to compare with. */
+/**
+ * The records of each group of a run, including removed groups: its safety checker, client history and reference store.
+ */
 import { assert } from "../../lib/assert.ts";
 import type { GroupId, Membership } from "../../raft/mod.ts";
 import type { Reference } from "../model/reference.ts";
@@ -14,7 +16,7 @@ export interface WatchedGroup {
 
 export class WatchedGroups {
   private readonly groups = new Map<GroupId, WatchedGroup>();
-  /** Called with each group but the first when its first node founds it. */
+  /** Called when a group other than the first is bootstrapped by its first node. */
   onFounded: (watched: WatchedGroup) => void = () => undefined;
 
   constructor(private readonly make: (group: GroupId, founders: Membership) => WatchedGroup) {}
@@ -29,7 +31,7 @@ export class WatchedGroups {
     return watched;
   }
 
-  /** The group, which `founders` found if no node has done that before. */
+  /** Returns the group, and bootstraps it with `founders` if no node has done so yet. */
   found(group: GroupId, founders: () => Membership): WatchedGroup {
     const known = this.groups.get(group);
     if (known !== undefined) return known;

@@ -1,4 +1,4 @@
-/** What goes wrong with disks while their machines run. */
+/** Disk faults on running machines. */
 import { between } from "../run/random_draws.ts";
 import type { Cluster } from "../world/cluster.ts";
 import { type Faults, meanGapMs } from "./fault.ts";
@@ -27,7 +27,7 @@ export const diskFaults = {
       undoAfter(Infinity, () => (disk.failure = 0));
     }
   },
-  // Only as much as a majority survives: a node that finds damage stays down for good.
+  // Only as much as a majority survives, because a node that finds corruption stays down permanently.
   "bit-rot": (trouble) => {
     const { cluster, random, repeat } = trouble;
     repeat(2 * meanGapMs(trouble), () => {
@@ -35,7 +35,7 @@ export const diskFaults = {
       if (cluster.survives((host) => host === victim || host.isLost)) victim.disk.rot(random);
     });
   },
-  // A machine comes back under its id on an empty disk. No majority may count it any more, and so none may need it.
+  // A machine returns under its id with an empty disk. No quorum may count it any more, so none may depend on it.
   wipes: (trouble) => {
     const { cluster, random, repeat } = trouble;
     repeat(2 * meanGapMs(trouble), () => {
@@ -46,8 +46,9 @@ export const diskFaults = {
 } satisfies Faults;
 
 /**
- * Whether all others would notice that this machine lost its directory, and could do without it: they know on which one
- * it counts, and the machines that have lost theirs are not enough to found the cluster anew (docs/internals/correctness.md says what remains).
+ * Whether all other nodes would notice that this machine lost its data directory, and could continue without it. They
+ * must know which directory it is bound to, and the wiped machines must be too few to bootstrap the cluster again.
+ * docs/internals/correctness.md describes the remaining cases.
  */
 function isNoticed(cluster: Cluster, victim: Host): boolean {
   const { configurations } = cluster.safety;

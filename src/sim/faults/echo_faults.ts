@@ -5,7 +5,7 @@ import type { Host } from "../world/host.ts";
 import { linksBetween } from "../world/links.ts";
 import { transferLeader } from "./leadership_faults.ts";
 
-/** How long the past goes on coming back, in election timeouts. */
+/** How long old frames keep being replayed, in election timeouts. */
 const echoTimeouts = 6;
 
 export const echoFaults = {
@@ -24,7 +24,7 @@ export const echoFaults = {
   },
 } satisfies Faults;
 
-/** A machine loses its power, and then receives frames sent to its last incarnation. */
+/** A machine loses power, and then receives frames sent to its previous incarnation. */
 function crashAndEcho({ cluster, timeoutMs, after }: Trouble, victim: Host): void {
   const echo = cluster.network.pastOf(victim.id);
   if (victim.isUp) victim.crash();
@@ -32,8 +32,9 @@ function crashAndEcho({ cluster, timeoutMs, after }: Trouble, victim: Host): voi
 }
 
 /**
- * A leader loses entries that a few others have stored and acknowledged, because its own disk did not come to them. While those
- * few are away it leads again, if that can be arranged, with other entries in their place, and hears the old acknowledgements.
+ * A leader loses entries that a few followers have stored and acknowledged, because its own disk had not synced them.
+ * While those followers are cut off, it is made leader again if possible, writes other entries at the same indexes, and
+ * receives the old acknowledgements.
  */
 function loseLeadersTail(trouble: Trouble, leader: Host): void {
   const { cluster, random, timeoutMs, after, undoAfter } = trouble;

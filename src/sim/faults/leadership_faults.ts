@@ -19,7 +19,7 @@ export const leadershipFaults = {
       const { leader } = cluster;
       if (leader === null) return;
       transferLeader(leader, null);
-      // The old leader hears nothing of its successor, which did not wait for an election timeout.
+      // The old leader receives nothing from its successor, which did not wait for an election timeout.
       const atOnce = happens(random, 0.5);
       after(atOnce ? 0 : between(random, 0, 0.1 * timeoutMs), () => {
         const isHeard = atOnce || happens(random, 0.3);
@@ -28,7 +28,7 @@ export const leadershipFaults = {
       });
     });
   },
-  // The answers to what a leader sent last come so late that it still believes it leads when it has been replaced.
+  // The responses to a leader's last messages arrive so late that it believes it leads after it was replaced.
   "late-answers": (trouble) => {
     const { cluster, random, timeoutMs, repeat, after, undoAfter } = trouble;
     repeat(meanGapMs(trouble), () => {

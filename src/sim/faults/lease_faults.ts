@@ -1,11 +1,15 @@
-/** Faults that attack what a lease rests on: a voter that heard a leader votes for no other for a while. */
+/**
+ * Faults that attack the assumption behind leader leases: a voter that heard from a leader votes for no other node for
+ * a while.
+ */
 import { between, happens, pick } from "../run/random_draws.ts";
 import { type Faults, meanGapMs, type Trouble } from "./fault.ts";
 import type { Host } from "../world/host.ts";
 import { linksBetween } from "../world/links.ts";
 
 export const leaseFaults = {
-  // The voters that confirmed the leader all restart at once, while a node that has not heard it for long campaigns (rule R6).
+  // The voters that confirmed the leader all restart at once, while a node that has long been cut off from the leader
+  // campaigns (rule R6).
   revivals: (trouble) => {
     const { cluster, random, timeoutMs, repeat, after, undoAfter } = trouble;
     repeat(meanGapMs(trouble), () => {
@@ -15,7 +19,7 @@ export const leaseFaults = {
       const rival = pick(random, others);
       const silenceMs = between(random, 1.2, 3) * timeoutMs;
       undoAfter(silenceMs + 2 * timeoutMs, network.cuts.add(linksBetween([leader.id], [rival.id])));
-      cluster.isQuiet = true; // else the rival's log would soon be too short
+      cluster.isQuiet = true; // otherwise the rival's log would soon fall behind
       undoAfter(silenceMs, () => (cluster.isQuiet = false));
       after(silenceMs, () => {
         if (cluster.leader !== leader) return;

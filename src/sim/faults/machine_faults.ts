@@ -1,4 +1,4 @@
-/** What goes wrong with whole machines: they fall, stop, sleep, and their clocks run wrong. */
+/** Machine faults: crashes, stops, pauses and clock errors. */
 import { between, happens } from "../run/random_draws.ts";
 import { type Faults, meanGapMs } from "./fault.ts";
 import { driftMax } from "../run/plan.ts";
@@ -10,7 +10,7 @@ export const machineFaults = {
       const victims = happens(random, 0.15) ? cluster.hosts : [cluster.victim(random)];
       const crash = (again: number): void => {
         for (const host of victims) if (host.isUp) host.crash();
-        // A machine that falls may fall again as soon as it is back.
+        // A machine may crash again as soon as it has restarted.
         if (again > 0) after(between(random, 0, timeoutMs), () => crash(again - 1));
       };
       crash(happens(random, 0.4) ? random.integer(1, 5) : 0);
@@ -41,7 +41,7 @@ export const machineFaults = {
       }
     });
   },
-  // Everything is late and nothing is broken: machines get to run now and then, disks take their time, and so does the network.
+  // Everything is slow but nothing is broken: machines are scheduled only intermittently, and disks are slow.
   busy: ({ cluster, random, strength, timeoutMs, repeat, undoAfter }) => {
     const stallMs = 2 * strength * timeoutMs;
     for (const host of cluster.machines) {
@@ -68,7 +68,7 @@ export const machineFaults = {
         ? [cluster.victim(random)]
         : cluster.hosts.filter(() => happens(random, 0.5));
       for (const host of victims) {
-        // A follower that leaps breaks what it promised to the leader that it heard; a leader only shortens its own lease.
+        // A follower's clock jump breaks its promise to the leader. A leader's jump only shortens its own lease.
         const isLeader = host.isUp && host.state.role.kind === "leader";
         if (isLeader || !cluster.plan.leasesHold) host.leapClock(between(random, 0, 3 * timeoutMs));
       }

@@ -1,4 +1,7 @@
-/** Changes of the members in the middle of everything else: machines join, learners are promoted, and anybody may be removed, the leader too. */
+/**
+ * Membership changes during other faults: machines join, learners are promoted, and any node may be removed, including
+ * the leader.
+ */
 import type { GuardedOutcome, MembershipRequest, SpaceVoters } from "../../node/mod.ts";
 import type { GroupId, NodeId } from "../../raft/mod.ts";
 import { checkNoSpaceStranded } from "../checks/spaces.ts";
@@ -12,11 +15,11 @@ import { check } from "../run/violation.ts";
 export const memberFaults = {
   members: (trouble) => {
     const { cluster, random, timeoutMs, repeat } = trouble;
-    // Two changes at a time may together leave only machines that are lost.
+    // Two concurrent changes could together leave only lost machines.
     const { faults } = cluster.plan;
     const operators = faults.has("bit-rot") || faults.has("wipes") ? 1 : random.integer(1, 3);
     for (let number = 1; number <= operators; number++) startOperator(trouble, number);
-    // A removed node runs on for a while: it must not disturb the others.
+    // A removed node keeps running for a while, and must not disturb the others.
     const runsOnMs = timeoutMs * between(random, 2, 20);
     repeat(runsOnMs / 2, () => {
       const { retired } = cluster.safety.configurations.current.membership;
@@ -27,7 +30,7 @@ export const memberFaults = {
   },
 } satisfies Faults;
 
-/** An operator that requests one membership change after another, and waits for the end of each. */
+/** An operator that requests membership changes one at a time, waiting for each to finish. */
 function startOperator(trouble: Trouble, number: number): void {
   const { cluster, random, timeoutMs, repeat, after } = trouble;
   let waits = false;
@@ -44,7 +47,7 @@ function startOperator(trouble: Trouble, number: number): void {
   });
 }
 
-/** Whether it leaves a majority of machines that are not lost. */
+/** Whether a majority of healthy machines remains after the request. */
 function isSurvived(cluster: Cluster, request: MembershipRequest): boolean {
   if (!cluster.hosts.some((host) => host.isLost)) return true;
   cluster.requests.add(request);
@@ -58,8 +61,9 @@ function drawRequest({ cluster, random }: Trouble): MembershipRequest | null {
   const { voters, learners, retired } = (cluster.leader?.state ?? cluster.safety.configurations.current).membership;
   const members = [...voters, ...learners];
   const strangers = cluster.machines.filter(({ id }) => !members.includes(id) && !retired.includes(id));
-  if (members.length < 2 && happens(random, 0.9) && strangers.length === 0) return null; // nothing that would not be refused
-  if (happens(random, 0.02) && retired.length > 0) return addition(pick(random, retired)); // to be refused
+  // Any request would be rejected.
+  if (members.length < 2 && happens(random, 0.9) && strangers.length === 0) return null;
+  if (happens(random, 0.02) && retired.length > 0) return addition(pick(random, retired)); // must be rejected
   if (strangers.length > 0 && happens(random, 0.5)) return addition(pick(random, strangers).id);
   if (learners.length > 0 && happens(random, 0.6)) return { kind: "promote", id: pick(random, learners) };
   if (happens(random, 0.5)) {
@@ -73,7 +77,7 @@ function addition(id: NodeId): MembershipRequest {
   return { kind: "add", server: serverOf(id) };
 }
 
-/** Asks a node for a change, mostly the leader; `onEnd` is called once no node works on it any more. */
+/** Requests a change, usually from the leader. `onEnd` is called once no node is working on it any more. */
 function ask(
   trouble: Trouble,
   change: { readonly number: number; readonly request: MembershipRequest; readonly plan: boolean },
@@ -134,7 +138,7 @@ function survey({ cluster, random, timeoutMs }: Trouble, asker: Host, report: (v
   });
 }
 
-/** The requested change is done. */
+/** Checks that a change reported as done is committed. */
 function checkOutcome(cluster: Cluster, request: MembershipRequest, outcome: GuardedOutcome): void {
   if (outcome.kind !== "changed") return;
   checkNoSpaceStranded(cluster);

@@ -1,4 +1,4 @@
-/** What goes wrong between the machines: frames that are lost, late, repeated or damaged, and links that are cut in every shape. */
+/** Network faults: lost, delayed, duplicated or corrupted frames, and partitions of every shape. */
 import { assert } from "../../lib/assert.ts";
 import type { Random } from "../../lib/random.ts";
 import type { NodeId } from "../../raft/mod.ts";
@@ -31,7 +31,7 @@ export const networkFaults = {
   stragglers: ({ cluster, strength }) => {
     changeNetwork(cluster, { stragglers: 0.2 * strength });
   },
-  // What a leader sends to one of the others overtakes itself for a while, again and again.
+  // The messages from the leader to one peer are repeatedly reordered for a while.
   shuffles: (trouble) => {
     const { cluster, random, timeoutMs, repeat, undoAfter } = trouble;
     repeat(meanGapMs(trouble) / 2, () => {
@@ -74,7 +74,7 @@ export const networkFaults = {
   },
   bridges: (trouble) => {
     repeatCut(trouble, ({ random, cluster }) => {
-      const [, ...others] = shuffled(random, cluster.ids); // the first one stays in touch with both sides
+      const [, ...others] = shuffled(random, cluster.ids); // the first node stays connected to both sides
       const middle = Math.ceil(others.length / 2);
       return linksBetween(others.slice(0, middle), others.slice(middle));
     });
@@ -112,7 +112,7 @@ function changeNetwork(cluster: Networked, change: Partial<NetworkConditions>): 
   cluster.network.conditions = { ...cluster.network.conditions, ...change };
 }
 
-/** Cuts the links that `choose` draws, mends them after a while, and begins again. */
+/** Repeatedly cuts the links that `choose` selects, and restores them after a while. */
 function repeatCut(trouble: Trouble<Networked>, choose: (trouble: Trouble<Networked>) => readonly Link[]): void {
   const { cluster, random, timeoutMs, repeat, undoAfter } = trouble;
   repeat(meanGapMs(trouble), () => {

@@ -1,4 +1,4 @@
-/** Users and roles that change while clients write: what was checked before a change has to be checked again. */
+/** Changes users and roles while clients write. A request authorized before a change must be authorized again. */
 import { ByteWriter } from "../../lib/byte_writer.ts";
 import { keyBytes, levelOf, type RulesChange, writeLevel, writeRules } from "../../wire/mod.ts";
 import { happens } from "../run/random_draws.ts";

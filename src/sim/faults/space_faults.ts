@@ -1,10 +1,10 @@
-/** Spaces that are created, moved and removed while clients use them, on some of the machines or on all. */
+/** Creates, moves and removes spaces, on some or all machines, while clients use them. */
 import { ByteWriter } from "../../lib/byte_writer.ts";
 import { levelOf, type SpaceChange, writeLevel, writeRecordChanges, writeSpaceChange } from "../../wire/mod.ts";
 import { happens, shuffled } from "../run/random_draws.ts";
 import { type Faults, meanGapMs } from "./fault.ts";
 
-/** How many there are at a time, besides `default`. */
+/** The most spaces at a time, besides `default`. */
 const spacesMax = 3;
 
 export const spaceFaults = {

@@ -1,4 +1,4 @@
-/** Starts the faults of a run: each strikes on its own, with its own random stream, until faults are over. */
+/** Starts the faults of a run. Each strikes independently, with its own random stream, until the faults end. */
 import type { Millis } from "../../raft/mod.ts";
 import { streamOf, waitMs } from "../run/random_draws.ts";
 import type { Cluster } from "../world/cluster.ts";
@@ -26,7 +26,7 @@ const faults: Readonly<Record<FaultName, Fault>> = {
   ...spaceFaults,
 };
 
-/** Begins all faults of the plan. Returns how to end them: what they broke for a while is whole again then. */
+/** Starts all faults of the plan. Returns a function that ends them and undoes their temporary effects. */
 export function startFaults(cluster: Cluster): () => void {
   const { seed, limits } = cluster.plan;
   const chosen = [...cluster.plan.faults].map(([name, strength]) => ({ name, strength, fault: faults[name] }));

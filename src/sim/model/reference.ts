@@ -1,6 +1,6 @@
 /**
- * The store that the log describes, computed a second time, so that each answer of a node can be compared with what was
- * true at the index that it names (C1 to C5 of the rules).
+ * Independently computes the store from the log, so that each response can be compared with the true state at the index
+ * that it reports (rules C1 to C5).
  */
 import { assert } from "../../lib/assert.ts";
 import type { Entry, Index, Millis } from "../../raft/mod.ts";
@@ -32,7 +32,7 @@ import { check } from "../run/violation.ts";
 interface Stage {
   readonly revision: number;
   readonly compactedRevision: number;
-  /** How many changes there were. */
+  /** The number of changes so far. */
   readonly changes: number;
 }
 
@@ -44,7 +44,7 @@ interface Executed {
 export class Reference {
   private readonly leases: ReferenceLeases;
   private readonly store: ReferenceStore;
-  /** The numbers of the store after each entry. Invariant: `stages[i]` is after entry i. */
+  /** The store's counters after each entry. Invariant: `stages[i]` is after entry i. */
   private readonly stages: Stage[] = [{ revision: 1, compactedRevision: 1, changes: 0 }];
   /** Invariant: `executed[i]` is what entry i did. */
   private readonly executed: (readonly Executed[])[] = [[]];
@@ -54,7 +54,7 @@ export class Reference {
   private readonly indexOfValue = new Map<ValueId, Index>();
   private readonly refused = new Set<ValueId>();
 
-  /** `clocksLeap`: when a lease may end is unknown. */
+  /** With `clocksLeap`, the time at which a lease may end is unknown. */
   constructor({ clocksLeap }: { readonly clocksLeap: boolean }) {
     this.leases = new ReferenceLeases(clocksLeap);
     this.store = new ReferenceStore(this.leases);
@@ -65,7 +65,7 @@ export class Reference {
     return this.leases.size;
   }
 
-  /** The keys that went with their leases, and the values that they had. */
+  /** The keys that were deleted with their leases, and their values at that time. */
   get lostWithLease(): readonly { readonly key: string; readonly value: ValueId }[] {
     return this.store.lostWithLease;
   }
@@ -80,7 +80,7 @@ export class Reference {
     return this.stages[index]?.revision ?? 0;
   }
 
-  /** Whether commands came to be applied anywhere, as far as their values tell; those without one may have been. */
+  /** Whether the commands were applied on any node, judged by their values. Commands without values may have been. */
   mayHaveApplied(commands: readonly Command[]): boolean {
     const values = commands.flatMap(valuesOf);
     return values.length === 0 || values.some((value) => this.indexOfValue.has(value));
@@ -91,7 +91,7 @@ export class Reference {
     return this.store.written.has(value);
   }
 
-  /** Takes in the next entry, when the first node applies it. */
+  /** Applies the next entry. Called when the first node applies it. */
   apply(entry: Entry, now: Millis): void {
     this.leases.now = now;
     assert(entry.index === this.stages.length, "the reference sees every entry once, in order");
@@ -107,7 +107,7 @@ export class Reference {
     this.executed.push(done);
   }
 
-  /** The commands of `entry` that take effect: those of a request with an id only where it comes for the first time (I10). */
+  /** The commands of `entry` that take effect. A request with an id counts only the first time it appears (I10). */
   private *commandsOf(entry: Entry): Generator<Command> {
     const stamp = payloadStamp(entry.payload);
     for (const cursor = payloadCursor(entry.payload); cursor.next();) {
@@ -132,7 +132,7 @@ export class Reference {
     }
   }
 
-  /** What leaders say about leases. */
+  /** Handles the lease commands that leaders generate. */
   private onLease(command: LeaseCommand, index: Index): void {
     if (command.kind === "expire") this.store.expire(command, index);
   }
@@ -144,7 +144,7 @@ export class Reference {
     return index;
   }
 
-  /** A node said that these commands have no effect: they never have had, and never will (C2). */
+  /** A node rejected these commands, so they must never take effect, earlier or later (C2). */
   onRefused(commands: readonly Command[]): void {
     for (const command of commands) {
       for (const value of valuesOf(command)) {
@@ -155,7 +155,7 @@ export class Reference {
     }
   }
 
-  /** The answer to a write: all its commands are in entry `index`, together, with the results that the client got (C3). */
+  /** Checks a write's response: its commands are adjacent in entry `index`, with the results the client got (C3). */
   checkWrite(
     commands: readonly Command[],
     told: { readonly index: Index; readonly answers: readonly CommandAnswer[] },
@@ -181,7 +181,7 @@ export class Reference {
     });
   }
 
-  /** The answer to a read: all that `query` asks for as it was at `index`, and nothing else. */
+  /** Checks a read's response: exactly what `query` selects at `index`. */
   checkAnswer(
     query: Query,
     answer: { readonly index: Index; readonly revision: number; readonly found: readonly FoundKey[] },
@@ -198,7 +198,7 @@ export class Reference {
     check(told === expected, "C5", () => `at ${index} a node reads ${told} instead of ${expected} (C5)`);
   }
 
-  /** The answer to a query of the history, at `index`. */
+  /** Checks the response to a history query at `index`. */
   checkPast(query: PastQuery, answer: { readonly index: Index; readonly text: string }): void {
     const { index, text } = answer;
     const stage = this.stages[index];
@@ -229,7 +229,7 @@ export class Reference {
   }
 }
 
-/** What a leader writes on its own counts by whichever rules. */
+/** Commands that a leader generates itself apply regardless of the access rules. */
 function isOfLeader(cursor: CommandCursor): boolean {
   if (cursor.kind !== "lease") return cursor.kind === "compact" || cursor.kind === "level";
   return ["expire", "checkpoint"].includes(decodeLease(cursor.body()).kind);

@@ -1,4 +1,4 @@
-/** The leases of the plain store: which there are, since when by the clock of the world, and when they may end. */
+/** The leases of the reference store: which exist, when they started in simulation time, and when they may end. */
 import type { Millis } from "../../raft/mod.ts";
 import type { LeaseAnswer } from "../workload/lease_commands.ts";
 import { driftMax } from "../run/plan.ts";
@@ -9,9 +9,9 @@ interface Lease {
   readonly ttlMs: number;
   /** Ends with its last key. */
   readonly bound: boolean;
-  /** The number of its grant or latest renewal. */
+  /** The sequence number of its grant or latest renewal. */
   renewal: number;
-  /** When the first node heard of that: no client counts from later. */
+  /** When the first node applied that grant or renewal. No client counts from a later time. */
   begunAt: Millis;
 }
 
@@ -22,7 +22,7 @@ export class ReferenceLeases {
   /** The time of the entry that is being applied. */
   now: Millis = 0;
 
-  /** `clocksLeap`: clocks do not keep to any bound, so when a lease may end is unknown. */
+  /** With `clocksLeap`, clock error is unbounded, so the time at which a lease may end is unknown. */
   constructor(private readonly clocksLeap: boolean) {}
 
   get size(): number {
@@ -33,7 +33,7 @@ export class ReferenceLeases {
     return this.byId.has(id);
   }
 
-  /** Null: there is one with this id. */
+  /** Returns null if a lease with this id exists. */
   grant(id: number, ttlMs: number, bound: boolean): (LeaseAnswer & { readonly kind: "granted" }) | null {
     if (this.byId.has(id)) return null;
     do this.counted++;
@@ -51,7 +51,7 @@ export class ReferenceLeases {
     return { kind: "granted", id, ttlMs: lease.ttlMs };
   }
 
-  /** Whether a leader that says so ends a lease: not if it was renewed since, and never before its time. */
+  /** Whether a leader's expiry ends the lease; it does not if the lease was renewed since. Fails if it is early. */
   expires({ id, renewal }: { readonly id: number; readonly renewal: number }): boolean {
     const lease = this.byId.get(id);
     if (lease?.renewal !== renewal) return false;
@@ -68,7 +68,7 @@ export class ReferenceLeases {
     this.byId.delete(id);
   }
 
-  /** Ends bound leases on which no key hangs. */
+  /** Ends bound leases that have no keys attached. */
   endDeserted(hasKeys: (id: number) => boolean): void {
     for (const { id, bound } of [...this.byId.values()]) if (bound && !hasKeys(id)) this.byId.delete(id);
   }

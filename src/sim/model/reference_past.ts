@@ -1,4 +1,4 @@
-/** What a store must answer about what was, from all changes that there ever were. */
+/** Computes the expected responses to historical queries from the complete list of changes. */
 import { unreachable } from "../../lib/assert.ts";
 import {
   compactedText,
@@ -16,7 +16,7 @@ export interface Change {
   readonly revision: number;
   /** Null: the key was deleted. */
   readonly version: KeyVersion | null;
-  /** What it was before; null: it did not exist. */
+  /** The previous version; null if the key did not exist. */
   readonly previous: KeyVersion | null;
 }
 
@@ -24,11 +24,11 @@ export interface Change {
 export interface PastView {
   readonly revision: number;
   readonly compactedRevision: number;
-  /** All that led to it, in order. */
+  /** All changes up to that entry, in order. */
   readonly changes: readonly Change[];
 }
 
-/** The text of the answer to `query` (past.ts). */
+/** The expected response to `query`, as text (past_queries.ts). */
 export function pastText(query: PastQuery, view: PastView): string {
   switch (query.kind) {
     case "getAt":
@@ -62,7 +62,7 @@ function textAt(
   return foundText(revision, found);
 }
 
-/** The newest first, down to what the oldest readable revision shows. */
+/** Newest first, down to the version visible at the oldest readable revision. */
 function historyText(view: PastView, query: PastQuery & { readonly kind: "history" }): string {
   const { revision, compactedRevision, changes } = view;
   const { key, below, limit } = query;

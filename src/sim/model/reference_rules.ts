@@ -1,4 +1,7 @@
-/** Which commands count, as far as the rules of users decide it: a second opinion on src/auth/rules.ts, for the changes that the fault "rules" makes. */
+/**
+ * Decides which commands the access rules let take effect. An independent model of src/auth/rules.ts, covering the
+ * changes that the "rules" fault makes.
+ */
 import type { RulesChange } from "../../wire/mod.ts";
 
 export class ReferenceRules {
@@ -6,12 +9,12 @@ export class ReferenceRules {
   private hasUser = false;
   private isEnforced = false;
 
-  /** Whether commands that were checked by the rules of `stamp` have to be checked again. */
+  /** Whether commands authorized under the rules revision `stamp` must be authorized again. */
   isOutdated(stamp: number): boolean {
     return this.isEnforced && stamp !== this.revision;
   }
 
-  /** Takes in changes of one command, unless they contradict what there is. */
+  /** Applies the changes of one command, unless they conflict with the current state. */
   change(changes: readonly RulesChange[]): void {
     const isPossible = changes.every(({ kind }) => {
       if (kind === "addUser") return !this.hasUser;

@@ -1,4 +1,4 @@
-/** The directory of spaces as the log makes it: a second opinion on src/kv/spaces.ts. */
+/** The space directory according to the log: an independent model of src/kv/spaces.ts. */
 import type { Index } from "../../raft/mod.ts";
 import type { Space, SpaceChange } from "../../wire/mod.ts";
 import { check } from "../run/violation.ts";
@@ -6,7 +6,7 @@ import { check } from "../run/violation.ts";
 export class ReferenceSpaces {
   private readonly names = new Map<number, string>();
   private made = 0;
-  /** What there was from an index on, newest last. */
+  /** The directory from each index on, newest last. */
   private readonly directories: { readonly index: Index; readonly text: string }[] = [];
 
   change(change: SpaceChange, index: Index): void {
@@ -17,7 +17,7 @@ export class ReferenceSpaces {
     this.directories.push({ index, text: textOf(names) });
   }
 
-  /** C5: what a node that has applied up to `index` lists. */
+  /** C5: checks the list of a node that has applied up to `index`. */
   checkList(index: Index, list: readonly Space[]): void {
     if (list.length === 0 && this.made === 0) return;
     const expected = this.directories.findLast((directory) => directory.index <= index)?.text ?? "";

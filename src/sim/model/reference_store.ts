@@ -1,6 +1,6 @@
 /**
- * The reference store: every version that every key ever had, by the entry that made it. It repeats what `src/kv` does on
- * purpose, as an independent model: with shared code, both would have the same bugs and agree.
+ * The reference store: every version of every key, by the entry that wrote it. It deliberately reimplements `src/kv` as
+ * an independent model: with shared code, both would have the same bugs and agree.
  */
 import { assert, unreachable } from "../../lib/assert.ts";
 import type { Index } from "../../raft/mod.ts";
@@ -23,22 +23,22 @@ interface IndexedChange {
 
 export class ReferenceStore {
   revision = 1;
-  /** Below it nothing can be read. */
+  /** The oldest readable revision. */
   compactedRevision = 1;
-  /** The fewest revisions that a setting ever asked to keep; 0 once another limit decides as well. */
+  /** The lowest revision retention ever configured; 0 once a byte limit applies as well. */
   private keptMin = defaultSettings.history_revisions;
-  /** All of all keys, in order. */
+  /** Every change of every key, in order. */
   readonly log: Change[] = [];
   /** Every value that was ever written to a key. */
   readonly written = new Set<ValueId>();
-  /** The keys that went with their leases, and the values that they had. */
+  /** The keys that were deleted with their leases, and their values at that time. */
   readonly lostWithLease: { readonly key: string; readonly value: ValueId }[] = [];
-  /** By key, in the order of their indexes. */
+  /** The changes of each key, in index order. */
   private readonly changes = new Map<string, IndexedChange[]>();
 
   constructor(readonly leases: ReferenceLeases) {}
 
-  /** Carries out a command of entry `index`, none of which comes after a later one. */
+  /** Applies a command of entry `index`. Commands must be passed in log order. */
   execute(command: Command, index: Index): CommandAnswer {
     const answer = this.carryOut(command, index);
     this.leases.endDeserted((id) => this.keysOn(id).length > 0);
@@ -63,12 +63,12 @@ export class ReferenceStore {
     return { ...this.nothing, modRevision: command.kind === "put" ? revision : 0, changed, lease };
   }
 
-  /** An answer that nothing was done. */
+  /** The result of a command that changed nothing. */
   private get nothing(): CommandAnswer {
     return { status: "ok", revision: this.revision, modRevision: 0, changed: 0, txn: null, lease: null };
   }
 
-  /** What is said where one of `operations` hangs a key on a lease that does not exist; null: none does. */
+  /** The result if one of `operations` attaches a key to a missing lease; otherwise null. */
   private missingLease(operations: readonly Operation[]): CommandAnswer | null {
     const missing = operations.find((one) => one.kind === "put" && one.lease > 0 && !this.leases.has(one.lease));
     if (missing?.kind !== "put") return null;
@@ -87,7 +87,7 @@ export class ReferenceStore {
     return { ...this.nothing, changed };
   }
 
-  /** A leader said that the time of a lease is over. */
+  /** Applies a leader's expiry of a lease. */
   expire(moment: LeaseMoment, index: Index): void {
     if (this.leases.expires(moment)) this.endLease(moment.id, index);
   }
@@ -123,7 +123,7 @@ export class ReferenceStore {
     return this.nothing;
   }
 
-  /** Forgets what only revisions below `revision` show, as a leader's command says: no more than any setting allowed. */
+  /** Applies a leader's compaction, and checks that it retains at least what some setting required. */
   compact(revision: number): void {
     check(
       revision <= this.revision - this.keptMin,
@@ -177,7 +177,10 @@ export class ReferenceStore {
     }
   }
 
-  /** Changes keys whatever the condition says, and returns how many. `lease` was granted for them. */
+  /**
+   * Applies the command, ignoring its condition, and returns the number of changed keys. `lease` is the lease granted
+   * for them, if any.
+   */
   private change(
     command: SimpleCommand,
     at: { readonly index: Index; readonly revision: number; readonly lease: number | null },
@@ -217,7 +220,7 @@ export class ReferenceStore {
   }
 }
 
-/** By how much what a condition is about is above its operand; null: it compares with nothing. */
+/** The condition's target minus its operand; null if a missing key's value is compared. */
 function differenceOf(
   version: KeyVersion | null,
   target: Condition["target"],

@@ -1,9 +1,11 @@
-/** What one run is made of. A plan follows from its seed and from what the caller fixed; nothing else enters a run. */
+/**
+ * The parameters of one run. A plan depends only on its seed and the caller's overrides, and a run only on its plan.
+ */
 import type { Millis } from "../../raft/mod.ts";
 import type { NodeLimits } from "../../node/mod.ts";
 import type { DatagramLimits, DatagramPath } from "../../transport/mod.ts";
 
-/** Everything that can go wrong, by the name under which `proa sim --faults` knows it. */
+/** All faults, by the names that `proa sim --faults` accepts. */
 export const faultNames = [
   "loss",
   "duplicates",
@@ -43,24 +45,24 @@ export const faultNames = [
   "spaces",
 ] as const;
 
-/** How much faster or slower than the world a clock runs at most under the fault "drift". */
+/** The maximum relative deviation of a clock's rate under the "drift" fault. */
 export const driftMax = 0.1;
 
 export type FaultName = (typeof faultNames)[number];
 
-/** What the caller fixes of a plan. The seed decides what is left out. */
+/** The parts of a plan that the caller sets. The seed determines the rest. */
 export interface PlanOverrides {
   readonly nodes?: number;
   readonly clients?: number;
-  /** How long faults and clients go on, before the cluster must heal. Milliseconds of virtual time. */
+  /** How long faults and clients run before the cluster must heal. Milliseconds of virtual time. */
   readonly faultsMs?: Millis;
-  /** Exactly these faults; their strength is the seed's. */
+  /** Exactly these faults. The seed determines their strength. */
   readonly faults?: readonly FaultName[];
-  /** All machines lose their power at once when this many writes were handed to disks, counted over all of them. */
+  /** All machines lose power at once when this many writes have been submitted, counted across all disks. */
   readonly powerCutAtWrite?: number;
 }
 
-/** How messages travel in datagrams. */
+/** The parameters of the datagram transport. */
 export interface DatagramPlan {
   readonly path: DatagramPath;
   readonly limits: DatagramLimits;
@@ -68,43 +70,46 @@ export interface DatagramPlan {
 
 export interface Plan {
   readonly seed: number;
-  /** Machines that found the cluster. */
+  /** The number of initial members. */
   readonly nodes: number;
-  /** Machines that may join it; none unless the fault "members" is drawn. */
+  /** The number of machines that may join later; 0 without the "members" fault. */
   readonly joiners: number;
   readonly clients: number;
   /** The keys that clients use, in order. */
   readonly keys: readonly string[];
   readonly faultsMs: Millis;
-  /** Which faults there are, and how strong: above 0, at most 1. */
+  /** The active faults and their strengths: above 0, at most 1. */
   readonly faults: ReadonlyMap<FaultName, number>;
-  /** At which write all machines lose their power, if at any. */
+  /** The write at which all machines lose power, if any. */
   readonly powerCutAtWrite: number | null;
   readonly limits: NodeLimits;
-  /** Null: each message is a frame of its own that the network loses or brings. */
+  /** Null: each message is a separate frame, which the network delivers or loses. */
   readonly datagrams: DatagramPlan | null;
-  /** What a frame or datagram takes from node to node. */
+  /** The one-way latency of a frame or datagram. */
   readonly delayMs: Millis;
-  /** The mean time of a write to the disk; 0: durable at once. */
+  /** The mean latency of a disk write; 0: durable immediately. */
   readonly writeMs: Millis;
-  /** The longest that a node takes to come to its next turn. */
+  /** The maximum delay before a node's next turn. */
   readonly turnMs: Millis;
   /** The mean pause of a client between two requests. */
   readonly pauseMs: Millis;
-  /** When a client gives a request up. */
+  /** The client's request timeout. */
   readonly patienceMs: Millis;
   readonly valueBytesMax: number;
-  /** How much more often reads are than writes. */
+  /** The ratio of reads to writes. */
   readonly readWeight: number;
-  /** How many of the reads trust a lease. */
+  /** The share of lease reads among the reads that are not stale. */
   readonly leaseShare: number;
-  /** Whether clocks do what leases rest on: none leaps but a leader's. Otherwise a read that trusts a lease is no more than a stale one. */
+  /**
+   * Whether the clock assumption of leases holds: only a leader's clock jumps. Otherwise a lease read guarantees no
+   * more than a stale read.
+   */
   readonly leasesHold: boolean;
-  /** How many of the commands are transactions. */
+  /** The share of commands that are transactions. */
   readonly transactionShare: number;
-  /** How many of the puts hang their keys on leases. */
+  /** The share of puts that attach their key to a lease. */
   readonly hangingShare: number;
-  /** How many clients ask for what was. */
+  /** The number of clients that send historical queries. */
   readonly historyReaders: number;
 }
 

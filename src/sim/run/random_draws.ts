@@ -1,4 +1,7 @@
-/** Draws of all kinds from seeded generators. Each part of a run has a stream of its own, so that one can change without the others. */
+/**
+ * Random draws from seeded generators. Each part of a run has its own stream, so that changing one part does not affect
+ * the others.
+ */
 import { assert } from "../../lib/assert.ts";
 import { crc32 } from "../../lib/checksum.ts";
 import { type Random, seededRandom } from "../../lib/random.ts";
@@ -10,7 +13,7 @@ export function streamOf(seed: number, name: string): Random {
   return seededRandom(crc32(utf8.encode(name), seed >>> 0));
 }
 
-/** True with `probability`; draws nothing where there is nothing to decide. */
+/** True with `probability`. Consumes no random number if the probability is 0. */
 export function happens(random: Random, probability: number): boolean {
   return probability > 0 && random.next() < probability;
 }
@@ -20,7 +23,7 @@ export function between(random: Random, min: number, max: number): number {
   return min + random.next() * (max - min);
 }
 
-/** The wait until the next of many independent events that come every `meanMs` on average. */
+/** An exponentially distributed wait with mean `meanMs`. */
 export function waitMs(random: Random, meanMs: number): number {
   return -Math.log(1 - random.next()) * meanMs;
 }

@@ -1,11 +1,12 @@
 /**
- * Makes a failing run smaller: fewer faults, nodes and clients and a shorter run, as long as it fails for the same reason.
- * Other seeds of the smaller size count as well, because what fails seldom with one mix may fail at once with another.
+ * Shrinks a failing run to fewer faults, nodes and clients and a shorter duration, as long as it fails for the same
+ * reason. Other seeds are tried at each size, because a failure that is rare with one mix may be immediate with
+ * another.
  */
 import type { FaultName, PlanOverrides } from "./plan.ts";
 import { type RunResult, runSeed } from "./simulation.ts";
 
-/** What a smaller run has less of; a power cut stays where it is. */
+/** The dimensions that shrinking reduces. The power cut is left unchanged. */
 export type Size = Required<Omit<PlanOverrides, "powerCutAtWrite">> & Pick<PlanOverrides, "powerCutAtWrite">;
 
 export interface Shrunk {
@@ -17,10 +18,10 @@ export interface Shrunk {
 
 /** How many other seeds are tried for each smaller size. */
 const neighbours = 20;
-/** When the search ends in any case. */
+/** The limit on runs in one search. */
 const runsMax = 3000;
 
-/** The smallest run that fails like `failed` and that the search finds; `failed` must have failed. */
+/** The smallest run that the search finds with the same failure as `failed`, which must have failed. */
 export function shrink(failed: RunResult): Shrunk {
   let best: Shrunk = { overrides: overridesOf(failed), result: failed, runs: 0 };
   let runs = 0;
@@ -51,7 +52,7 @@ function overridesOf({ plan }: RunResult): Size {
   };
 }
 
-/** What could be tried next, the greatest leaps first. */
+/** The candidates to try next, largest reductions first. */
 function* smallerThan({ overrides, result }: Shrunk): Iterable<Size> {
   const { nodes, clients, faultsMs, faults } = overrides;
   const shorter = [Math.ceil(result.virtualMs), Math.ceil(faultsMs / 2), Math.ceil(faultsMs * 0.8)];
@@ -67,7 +68,7 @@ function* smallerThan({ overrides, result }: Shrunk): Iterable<Size> {
   for (let fewer = 1; fewer < clients; fewer++) yield { ...overrides, clients: fewer };
 }
 
-/** Shorter runs than this say nothing more than this one. Milliseconds. */
+/** Runs shorter than this add no information. Milliseconds. */
 const shortestMs = 50;
 
 function without(faults: readonly FaultName[], fault: FaultName): readonly FaultName[] {

@@ -1,4 +1,7 @@
-/** Runs a seed: builds its cluster, lets clients and faults run, then checks that it heals and that the answers were linearizable. */
+/**
+ * Runs a seed: builds its cluster, runs clients and faults, then checks that the cluster heals and that the history is
+ * linearizable.
+ */
 import type { NodeEvent } from "../../events/mod.ts";
 import type { Millis } from "../../raft/mod.ts";
 import { startClients } from "../workload/clients.ts";
@@ -15,11 +18,11 @@ import { keyModel, operationsByKey } from "../checks/registers.ts";
 import { drawPlan } from "./swarm.ts";
 import { check, type Failure, failureOf } from "./violation.ts";
 
-/** A run that makes more events than this never falls silent. */
+/** A run with more events than this is considered never to quiesce. */
 const eventsMax = 1_000_000;
-/** How many clients each space has besides `default`. */
+/** The number of clients for each space other than `default`. */
 const clientsOfSpace = 2;
-/** How far the search goes for one key, in steps of the model. */
+/** The limit of the linearizability search for one key, in model steps. */
 const searchStepsMax = 200_000;
 
 export interface RunResult {
@@ -27,21 +30,21 @@ export interface RunResult {
   readonly failure: Failure | null;
   readonly virtualMs: Millis;
   readonly events: number;
-  /** Equal for two runs in which the same happened. */
+  /** Equal for two runs with identical events. */
   readonly traceHash: number;
   readonly requests: RequestCounters;
   /** Terms that had a leader. */
   readonly elections: number;
-  /** How often a machine fell. */
+  /** The number of machine crashes and stops. */
   readonly falls: number;
   readonly entries: number;
-  /** Configurations that were committed, but for the first. */
+  /** Committed configurations, not counting the initial one. */
   readonly changes: number;
-  /** Keys whose history was too hard to judge. */
+  /** Keys for which the linearizability search reached its limit. */
   readonly undecided: number;
 }
 
-/** Runs `seed`; `write` gets a line for each step, and `onEvent` what the nodes tell of what they do. */
+/** Runs `seed`. `write` receives a trace line for each step, and `onEvent` the events that nodes emit. */
 export function runSeed(
   seed: number,
   overrides: PlanOverrides = {},
@@ -56,7 +59,7 @@ export function runSeed(
   try {
     runCluster(cluster, run);
   } catch (error) {
-    // Whatever is thrown in a run is what the run is for.
+    // Any exception in a run is a finding.
     failure = failureOf(error);
     write?.(`failed: ${failure.message}`);
   }
@@ -92,10 +95,10 @@ function runCluster(cluster: Cluster, run: { requests: RequestCounters; undecide
   run.undecided = judgeHistory(cluster);
 }
 
-/** How often a condition is looked at. Milliseconds. */
+/** The interval at which a condition is polled. Milliseconds. */
 const lookMs = 5;
 
-/** Lets time pass until `condition` holds; false when it did not by `deadline`. */
+/** Advances time until `condition` holds. Returns false if `deadline` passes first. */
 function runUntil(cluster: Cluster, condition: () => boolean, deadline: Millis): boolean {
   const { timeline } = cluster;
   while (!condition()) {
@@ -107,7 +110,7 @@ function runUntil(cluster: Cluster, condition: () => boolean, deadline: Millis):
   return true;
 }
 
-/** I9 from outside: what clients saw of each key is possible, in each group. Returns how many keys were too hard to judge. */
+/** A black-box check of I9: each key's history in each group is linearizable. Returns the number of undecided keys. */
 function judgeHistory({ groups, plan }: Cluster): number {
   let undecided = 0;
   for (const watched of groups.all) undecided += judgeGroup(watched, plan);

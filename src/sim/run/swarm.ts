@@ -1,4 +1,7 @@
-/** Draws the plan of a seed: each seed mixes its own faults, sizes and limits, so that together they go where no single mix would. */
+/**
+ * Draws the plan of a seed. Each seed mixes its own faults, sizes and limits, so that together the seeds reach states
+ * that no single mix would.
+ */
 import type { Random } from "../../lib/random.ts";
 import { defaultLimits, type NodeLimits } from "../../node/mod.ts";
 import { defaultDatagramLimits } from "../../transport/mod.ts";
@@ -51,10 +54,10 @@ export function drawPlan(seed: number, overrides: PlanOverrides): Plan {
   };
 }
 
-/** The most machines of a run. */
+/** The maximum number of machines in a run. */
 const machinesMax = 7;
 
-/** How many machines there are in the beginning, and how many may join them. Where they change there must be room for it. */
+/** The numbers of initial and joining machines. A run with membership changes needs room for joiners. */
 function drawMachines(
   seed: number,
   { wanted, drawn, changes }: { readonly wanted: number | null; readonly drawn: number; readonly changes: boolean },
@@ -65,14 +68,14 @@ function drawMachines(
   return { nodes, joiners: nodes < machinesMax ? random.integer(1, machinesMax - nodes) : 0 };
 }
 
-/** How many runs change their members, or have more spaces than one: so much depends on it that it is not left to the mix. */
+/** The shares of runs with membership changes and with several spaces. These are too important to leave to the mix. */
 const shares: Partial<Record<FaultName, number>> = { members: 0.4, spaces: 0.25 };
 
-/** How many runs have a network that is late and repeats itself, and no other faults: what was overtaken has to arrive there. */
+/** The share of runs whose only faults delay, reorder and repeat frames, so that overtaken messages do arrive. */
 const lateShare = 0.15;
 const lateFaults: readonly FaultName[] = ["duplicates", "replays", "stragglers", "shuffles"];
 
-/** Snapshots that are often needed and whole in one message: of many pieces hardly any would arrive in order. */
+/** Frequent snapshots that fit into one message, because many chunks would hardly ever arrive in order. */
 function drawLateLimits(random: Random): Partial<NodeLimits> {
   const { appendBytesMax, snapshotSliceBytes, chunkBytesMax } = defaultLimits;
   return {
@@ -84,7 +87,7 @@ function drawLateLimits(random: Random): Partial<NodeLimits> {
   };
 }
 
-/** Each fault has a stream of its own, so that it is as strong without the others as with them. */
+/** Each fault has its own stream, so that its strength does not depend on the other faults. */
 function drawFaults(seed: number, chosen: readonly FaultName[] | null): ReadonlyMap<FaultName, number> {
   const chance = pick(streamOf(seed, "mix"), [0, 0.05, 0.05, 0.1, 0.1, 0.15, 0.25, 0.5]);
   const faults = new Map<FaultName, number>();
@@ -97,13 +100,13 @@ function drawFaults(seed: number, chosen: readonly FaultName[] | null): Readonly
   return faults;
 }
 
-/** Exactly what the fault "drift" makes of two clocks at its worst. */
+/** The worst-case ratio of two clock rates under the "drift" fault. */
 const clockRatioMax = (1 + driftMax) / (1 - driftMax);
 
-/** How many runs carry their messages in datagrams. */
+/** The share of runs that use the datagram transport. */
 const datagramsShare = 0.2;
 
-/** Datagrams that hold few messages, or a piece of one; and times in proportion to those of elections. */
+/** Datagrams that hold only a few messages or a fragment of one, with timers scaled to the election timeout. */
 function drawDatagrams(seed: number, electionTimeoutMs: number): DatagramPlan | null {
   const random = streamOf(seed, "datagrams");
   if (!happens(random, datagramsShare)) return null;
@@ -135,7 +138,7 @@ function drawDatagrams(seed: number, electionTimeoutMs: number): DatagramPlan | 
   };
 }
 
-/** Limits so small that each of them is met. */
+/** Limits small enough that each of them is reached. */
 function drawLimits(
   random: Random,
   {
@@ -193,7 +196,10 @@ function drawLimits(
   };
 }
 
-/** Mostly every batch leaves at once, so that much is in flight; else small batches wait for more commands, as they do by default. */
+/**
+ * Usually every batch is sent at once, so that much is in flight. Otherwise small batches wait for more commands, as
+ * they do by default.
+ */
 function drawBatching(random: Random): Pick<NodeLimits, "uncommittedProposalsMax" | "batchBytesMin"> {
   return {
     uncommittedProposalsMax: random.integer(1, 4),
@@ -201,7 +207,7 @@ function drawBatching(random: Random): Pick<NodeLimits, "uncommittedProposalsMax
   };
 }
 
-/** Snapshots so often, and in such small pieces, that everything happens in the middle of one. */
+/** Snapshots so frequent, and in such small chunks, that every kind of event occurs during one. */
 function drawSnapshots(random: Random): SnapshotLimits {
   const snapshotEntries = pick(random, [2, 5, 10, 30, 100, defaultLimits.snapshotEntries]);
   return {
@@ -209,7 +215,7 @@ function drawSnapshots(random: Random): SnapshotLimits {
     snapshotSizeBytes: pick(random, [100, 1000, 5000, defaultLimits.snapshotSizeBytes]),
     trailingEntries: pick(random, [1, 3, 10, 50]),
     trailingBytes: pick(random, [1, 300, defaultLimits.trailingBytes]),
-    // Each snapshot is longer than the last: the smallest slices of the most snapshots would be millions of turns.
+    // Snapshots keep growing, so the smallest slices at the highest frequency would take millions of turns.
     snapshotSliceBytes: pick(random, [snapshotEntries < 10 ? 300 : 50, 300, defaultLimits.snapshotSliceBytes]),
     chunkBytesMax: pick(random, [50, 100, 300, defaultLimits.chunkBytesMax]),
     inflightChunksMax: random.integer(1, 8),

@@ -1,16 +1,16 @@
-/** The trace of a run: a line for each event if the caller wants them, and a hash that tells two runs apart. */
+/** The trace of a run: an optional line for each event, and a hash that distinguishes runs. */
 
 export class Trace {
-  /** Equal for two runs in which the same happened at the same times. */
+  /** Equal for two runs with the same events at the same times. */
   hash = 0;
 
-  /** Without `write`, lines are never made: only the hash is kept. */
+  /** Without `write`, no lines are formatted and only the hash is kept. */
   constructor(
     private readonly now: () => number,
     private readonly write: ((line: string) => void) | null,
   ) {}
 
-  /** Notes an event: `facts` tell it from similar ones, `line` says it in words. */
+  /** Records an event. `facts` distinguishes it from similar events in the hash, and `line` describes it. */
   note(facts: number, line: () => string): void {
     const time = this.now();
     this.hash = mix(mix(this.hash, (time * 1000) | 0), facts);

@@ -1,4 +1,4 @@
-/** How a run fails: something that must always hold did not. Everything else that is thrown in a run is one, too, unless it is part of the plan. */
+/** How a run fails: an invariant was violated. Any other exception in a run is a failure too, unless it is planned. */
 import { AssertionError } from "../../lib/assert.ts";
 
 /** A check of the simulator failed. */
@@ -19,7 +19,7 @@ export function check(condition: boolean, invariant: string, message: () => stri
   if (!condition) throw new ViolationError(invariant, message());
 }
 
-/** Why a run failed. Two runs with the same `invariant` failed for the same reason, as far as one can tell. */
+/** Why a run failed. Two runs with the same `invariant` are assumed to have failed for the same reason. */
 export interface Failure {
   readonly invariant: string;
   readonly message: string;
@@ -27,7 +27,7 @@ export interface Failure {
   readonly stack: string;
 }
 
-/** What was thrown in a run, as a failure. */
+/** Converts an exception from a run into a failure. */
 export function failureOf(thrown: unknown): Failure {
   if (!(thrown instanceof Error)) return { invariant: "thrown", message: String(thrown), stack: "" };
   const { message, stack = "" } = thrown;

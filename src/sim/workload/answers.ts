@@ -1,4 +1,4 @@
-/** What nodes answer to clients, from bytes to values. */
+/** Decodes the responses that nodes send to clients. */
 import { assert } from "../../lib/assert.ts";
 import { ByteReader } from "../../lib/byte_reader.ts";
 import type { ReadOutcome } from "../../node/mod.ts";
@@ -19,7 +19,7 @@ import { isQuery, type Operation, type Query } from "./operations.ts";
 import type { Transaction } from "./transactions.ts";
 import { describeFound, type FoundKey, versionOf } from "./versions.ts";
 
-/** What a node said of a command. */
+/** The result of a command. */
 export interface CommandAnswer extends Pick<CommandResult, "status" | "revision" | "modRevision" | "changed"> {
   /** Null, if it was not a transaction. */
   readonly txn: TxnAnswer | null;
@@ -41,12 +41,12 @@ export interface FoundAnswer {
   readonly found: readonly FoundKey[];
 }
 
-/** What a node answered to a read, and the index of the last entry that the answer includes. */
+/** The response to a read, and the index of the last entry that it reflects. */
 export interface ReadAnswer extends FoundAnswer {
   readonly index: Index;
 }
 
-/** The answers to `commands`, one for each. */
+/** Decodes one result for each of `commands`. */
 export function answersTo(commands: readonly Command[], bytes: Uint8Array): readonly CommandAnswer[] {
   const reader = new ByteReader(bytes.slice());
   const answers = commands.map((command) => commandAnswer(command, reader));
@@ -54,7 +54,7 @@ export function answersTo(commands: readonly Command[], bytes: Uint8Array): read
   return answers;
 }
 
-/** The same for a request with an id. */
+/** Like {@link answersTo}, for a request with an id. */
 export function onceAnswersTo(commands: readonly Command[], bytes: Uint8Array): readonly CommandAnswer[] {
   const { status, body } = readResult(new ByteReader(bytes));
   assert(status === "ok" && body !== undefined, "no run has more requests than a store remembers");
@@ -84,7 +84,7 @@ function operationAnswer(operation: Operation | undefined, result: TxnOperationR
   return { kind: "query", ...foundAnswer(operation, new ByteReader(result.answer)) };
 }
 
-/** The answer to `query`. Copies it, because its bytes may change once the call is over. */
+/** Decodes the response to `query` from a copy, because its bytes may change after the call. */
 export function answerTo(query: Query, outcome: ReadOutcome & { kind: "answered" }): ReadAnswer {
   return { index: outcome.appliedIndex, ...foundAnswer(query, new ByteReader(outcome.answers.slice())) };
 }
@@ -98,7 +98,7 @@ function foundAnswer(query: Query, reader: ByteReader): FoundAnswer {
   return { revision, found: items.map(({ key, state }) => ({ key: keyText(key), version: versionOf(state) })) };
 }
 
-/** Equal for two answers that say the same. */
+/** Equal for equivalent results. */
 export function describeAnswer({ status, revision, modRevision, changed, txn, lease }: CommandAnswer): string {
   const rest =
     txn === null ? "" : ` ${txn.succeeded ? "then" : "else"} ${txn.operations.map(describeOperation).join()}`;

@@ -1,6 +1,6 @@
 /**
- * Clients that each do one thing at a time: they ask any node, go elsewhere where they are refused, and give up after a
- * while. Requests and answers go into the history; clients check nothing themselves.
+ * Clients that each have one request in flight. They contact any node, try another when rejected, and give up after a
+ * timeout. Requests and responses are recorded in the history; the clients check nothing themselves.
  */
 import type { Random } from "../../lib/random.ts";
 import type { Consistency } from "../../node/mod.ts";
@@ -21,14 +21,14 @@ export interface RequestCounters {
   applied: number;
   answered: number;
   refused: number;
-  /** Answered too late for the client, or never. */
+  /** The response came after the client's timeout, or never. */
   unknown: number;
 }
 
-/** More tries than this for one request wait for the next. */
+/** The most attempts for one request before the client moves on to the next. */
 const triesMax = 4;
 
-/** Starts the clients of a run; they go on until `isOver`. */
+/** Starts the clients of a run. They run until `isOver`. */
 export function startClients(cluster: Site, isOver: () => boolean, count = cluster.plan.clients): RequestCounters {
   const counters: RequestCounters = { applied: 0, answered: 0, refused: 0, unknown: 0 };
   const values = { last: 0 };
@@ -38,19 +38,19 @@ export function startClients(cluster: Site, isOver: () => boolean, count = clust
 
 interface Shared {
   readonly counters: RequestCounters;
-  /** Makes the names of values, which are never used twice. */
+  /** The source of value ids, which are never reused. */
   readonly values: { last: ValueId };
   readonly isOver: () => boolean;
 }
 
 class Client {
   private readonly random: Random;
-  /** The node that it asks next, if an answer named it. */
+  /** The node to contact next, if a response named a leader. */
   private leader: Host | null = null;
-  /** The one node that it always asks, if it has one. */
+  /** The node that this client is pinned to, if any. */
   private readonly home: Host | null;
   private readonly drafts: Drafts;
-  /** The number of its latest write with an id. */
+  /** The sequence number of its latest write with an id. */
   private lastSeq = 0;
 
   constructor(
@@ -64,7 +64,7 @@ class Client {
     this.home = happens(this.random, 0.3) ? pick(this.random, cluster.hosts) : null;
   }
 
-  /** Does nothing for a while, then the next thing. */
+  /** Waits for a random time, then sends the next request. */
   pause(): void {
     this.cluster.timeline.after(waitMs(this.random, this.cluster.plan.pauseMs), () => {
       if (!this.shared.isOver()) this.act();
@@ -111,7 +111,7 @@ class Client {
     });
   }
 
-  /** A write with an id, which is sent again, the same, until it is answered, and sometimes once more after that (rule C1). */
+  /** A write with an id. It is resent unchanged until a response arrives, and sometimes again after that (rule C1). */
   private writeOnce(commands: readonly Command[]): void {
     const { history } = this.cluster;
     const encoded = encodeCommands(commands);
@@ -152,7 +152,7 @@ class Client {
     if (ending.kind === "lost") this.shared.counters.unknown++;
     if (tries <= 1 || this.shared.isOver()) return this.pause();
     this.leader = null;
-    write.mayHaveRun = true; // for a refusal of an earlier try that comes late, be it before the next one is sent
+    write.mayHaveRun = true; // set now: a late rejection of an earlier attempt may precede the next send
     this.cluster.timeline.after(between(this.random, 0, this.cluster.plan.pauseMs), () => {
       if (!this.shared.isOver()) this.tryOnce(write, tries - 1);
     });
@@ -210,7 +210,7 @@ class Client {
     return known !== null && happens(random, 0.6) ? known : pick(random, cluster.hosts);
   }
 
-  /** A node that considers itself leader: of several, more often a replaced one, because there a lease can be wrong. */
+  /** A node that considers itself leader. Prefers a deposed one, because that is where a lease can be wrong. */
   private chooseLeader(): Host {
     const { cluster, random } = this;
     const { leader } = cluster;

@@ -1,4 +1,4 @@
-/** What clients ask for, as values and as the bytes that a node takes. Every put has a value of its own, by which it is known again. */
+/** Client commands and their encoding. Every put writes a unique value, which identifies it. */
 import { ByteWriter } from "../../lib/byte_writer.ts";
 import {
   type CommandCursor,
@@ -21,7 +21,7 @@ export interface SetCommand {
 
 export type Command = SimpleCommand | Transaction | SetCommand | LeaseRequestCommand;
 
-/** Used again and again: runs make millions of requests. */
+/** Reused, because runs make millions of requests. */
 const writer = new ByteWriter(4096);
 
 export function encodeCommands(commands: readonly Command[]): Uint8Array {
@@ -41,14 +41,14 @@ export function encodeOnce(id: RequestId, commands: Uint8Array): Uint8Array {
   return writer.take();
 }
 
-/** The command that `cursor` shows; null if clients know none like it. */
+/** The command at `cursor`; null if it is of a kind that clients do not send. */
 export function commandAt(cursor: CommandCursor): Command | null {
   if (cursor.kind === "txn") return transactionOf(cursor.body());
   if (cursor.kind === "set") return { kind: "set", settings: decodeSettings(cursor.body()) };
   return cursor.kind === "lease" ? leaseRequestOf(cursor.body()) : simpleCommandAt(cursor);
 }
 
-/** The values that a command may write: no other command ever has one of them. */
+/** The values that a command may write. No other command uses any of them. */
 export function valuesOf(command: Command): readonly ValueId[] {
   if (command.kind === "put") return [command.value];
   if (command.kind !== "txn") return [];

@@ -1,4 +1,4 @@
-/** What one client asks for next: drawn at random, with conditions on what it saw last. */
+/** Generates a client's next request at random, with conditions based on what the client last saw. */
 import type { Random } from "../../lib/random.ts";
 import { compareRelations } from "../../wire/mod.ts";
 import type { CommandAnswer } from "./answers.ts";
@@ -18,7 +18,7 @@ export class Drafts {
   private readonly revisions = new Map<string, number>();
   /** Keys as they were last read. */
   private readonly versions = new Map<string, KeyVersion>();
-  /** Leases that it was granted, the latest last. */
+  /** The leases granted to this client, newest last. */
   private readonly leases: number[] = [];
   private readonly transactions: Random;
   private readonly hangings: Random;
@@ -39,7 +39,7 @@ export class Drafts {
     return { kind: "range", ...this.range(random) };
   }
 
-  /** Values are still to be given: see {@link withValues}. */
+  /** Values are assigned later: see {@link withValues}. */
   command(): Command {
     const { hangingShare, transactionShare } = this.plan;
     if (happens(this.hangings, hangingShare / 2)) return { kind: "lease", request: this.leaseRequest() };
@@ -57,7 +57,7 @@ export class Drafts {
     return { kind: happens(random, 0.8) ? "renew" : "revoke", id: known };
   }
 
-  /** What a put hangs its key on: a lease that was granted, and may have ended, or one of its own. */
+  /** Chooses a put's lease: one granted earlier, which may have ended, or a new one for this key. */
   private hanging(): Hanging {
     const { hangings: random } = this;
     if (!happens(random, this.plan.hangingShare)) return notHanging;
@@ -83,7 +83,7 @@ export class Drafts {
     return { kind: "txn", conditions, then: this.branch(), else: happens(random, 0.6) ? this.branch() : [] };
   }
 
-  /** The same condition, now and then of a range that begins with its key. */
+  /** Occasionally widens the condition to a range that starts at its key. */
   private widened(condition: Condition): Condition {
     if (!happens(this.ranges, 0.2)) return condition;
     const end = String.fromCharCode(condition.key.charCodeAt(0) + this.ranges.integer(1, 3));
@@ -101,7 +101,7 @@ export class Drafts {
         return { key, target, relation, operand: this.valueLike(version) };
       case "version":
         return { key, target, relation, operand: version?.version ?? random.integer(0, 2) };
-      case "create_revision": // 0: whether it exists
+      case "create_revision": // 0 tests for existence
         return { key, target, relation, operand: happens(random, 0.5) ? 0 : (version?.createRevision ?? 0) };
       case "mod_revision":
         return { key, target, relation, operand: this.revision(random, key) };
@@ -117,7 +117,7 @@ export class Drafts {
     return { value, length: happens(this.transactions, 0.3) ? Math.max(valueIdBytes, length - 1) : length };
   }
 
-  /** No key of it is put twice, or put and deleted: it is all one revision, which has one version of a key. */
+  /** No key is put twice, or both put and deleted, because a branch is one revision, with one version per key. */
   private branch(): readonly Operation[] {
     const { transactions: random } = this;
     const branch: Operation[] = [];
@@ -144,7 +144,7 @@ export class Drafts {
     return { start, end: String.fromCharCode(start.charCodeAt(0) + random.integer(1, 3)) };
   }
 
-  /** Every try writes values of its own, so that it shows which of them took effect. */
+  /** Each attempt writes unique values, which reveal which attempt took effect. */
   withValues(command: Command, newValue: () => ValueId): Command {
     if (command.kind === "set" || command.kind === "lease") return command;
     if (command.kind !== "txn") return this.withValue(command, newValue);
@@ -166,7 +166,7 @@ export class Drafts {
     else this.revisions.delete(command.key);
   }
 
-  /** `keys` are all that were asked for. */
+  /** `keys` lists every key that the query covered. */
   learnFromRead(keys: readonly string[], found: readonly FoundKey[]): void {
     for (const key of keys) {
       const version = found.find((item) => item.key === key)?.version;

@@ -1,6 +1,6 @@
 /**
- * Clients that ask for what was: keys at old revisions, the versions of a key, and every change as a watch does, from any
- * node that happens to be there. They let the history be cut short in the middle of it, too.
+ * Clients that send historical queries to any node: keys at old revisions, the versions of a key, and every change, as
+ * a watch does. They also cause the history to be compacted while they read.
  */
 import type { Random } from "../../lib/random.ts";
 import { answersTo } from "./answers.ts";
@@ -11,10 +11,10 @@ import { type Command, describeCommand, encodeCommands } from "./commands.ts";
 import type { Host } from "../world/host.ts";
 import { describePast, encodePast, pastAnswer, type PastQuery, type WatchQuery } from "./past_queries.ts";
 
-/** Where the numbers of history readers begin, after those of all other clients. */
+/** The first client number of history readers, above those of all other clients. */
 const firstNumber = 101;
 
-/** Starts the history readers of a run; they go on until `isOver`. */
+/** Starts the history readers of a run. They run until `isOver`. */
 export function startHistoryReaders(cluster: Cluster, isOver: () => boolean): void {
   for (let number = firstNumber; number < firstNumber + cluster.plan.historyReaders; number++)
     new HistoryReader(number, cluster, isOver).pause();
@@ -22,9 +22,9 @@ export function startHistoryReaders(cluster: Cluster, isOver: () => boolean): vo
 
 class HistoryReader {
   private readonly random: Random;
-  /** What it watches and from where on: the one thing that it must not lose. */
+  /** The watched range and the resume position, which the reader must not lose. */
   private watch: WatchQuery;
-  /** The newest revision that it heard of. */
+  /** The newest revision that it has seen. */
   private revision = 1;
 
   constructor(
@@ -43,7 +43,7 @@ class HistoryReader {
     };
   }
 
-  /** Does nothing for a while, then the next thing. */
+  /** Waits for a random time, then sends the next request. */
   pause(): void {
     this.cluster.timeline.after(waitMs(this.random, 4 * this.cluster.plan.pauseMs), () => {
       if (!this.isOver()) this.act();
@@ -57,7 +57,7 @@ class HistoryReader {
     else this.ask(this.drawQuery(), happens(random, 0.5) ? "stale" : "linearizable");
   }
 
-  /** From the place where it is, which moves only with an answer; a late answer brings nothing new. */
+  /** Resumes from the current position. Only a response advances the position, and a late response is ignored. */
   private goOnWatching(): void {
     const { watch } = this;
     this.ask(watch, "stale", (next) => {
@@ -89,7 +89,7 @@ class HistoryReader {
     });
   }
 
-  /** Lets so little be kept that what is asked for is soon compacted. */
+  /** Lowers the history retention, so that requested revisions are soon compacted. */
   private set(): void {
     const { cluster, random } = this;
     const { history } = cluster;
@@ -127,7 +127,7 @@ class HistoryReader {
     }
   }
 
-  /** Any that there was, more often one of the last, and sometimes one that is still to come. */
+  /** Any past revision, with a bias to recent ones, and sometimes a future revision. */
   private drawRevision(): number {
     const { random, revision } = this;
     if (happens(random, 0.1)) return revision + random.integer(1, 3);

@@ -1,4 +1,4 @@
-/** What clients do with leases of keys, as values and as the bytes that a node takes. */
+/** The lease commands of clients, and their encoding. */
 import { ByteReader } from "../../lib/byte_reader.ts";
 import { ByteWriter } from "../../lib/byte_writer.ts";
 import {
@@ -23,11 +23,11 @@ export interface LeaseRequestCommand {
   readonly request: LeaseRequest;
 }
 
-/** What a node said of the lease that a command is about. */
+/** The part of a command's result that concerns a lease. */
 export type LeaseAnswer =
   ({ readonly kind: "granted" } & GrantedLease) | { readonly kind: "missing"; readonly id: number };
 
-/** Times to live may be shorter than those that users may ask for, so that many end within a run. */
+/** TTLs may be shorter than users can request, so that many leases expire within a run. */
 export function writeLeaseRequest(writer: ByteWriter, { request }: LeaseRequestCommand): void {
   if (request.kind !== "grant") {
     writeLease(writer, request);
@@ -41,13 +41,13 @@ export function writeLeaseRequest(writer: ByteWriter, { request }: LeaseRequestC
   writeBodyCommand(writer, "lease", body.peek());
 }
 
-/** The inverse of {@link writeLeaseRequest}; null for what leaders alone say. */
+/** The inverse of {@link writeLeaseRequest}; null for commands that only leaders generate. */
 export function leaseRequestOf(body: Uint8Array): LeaseRequestCommand | null {
   const request = decodeLease(body);
   return request.kind === "expire" || request.kind === "checkpoint" ? null : { kind: "lease", request };
 }
 
-/** What the result of a put or of a command about a lease says of it; null: nothing. */
+/** The lease information in the result of a put or lease command; null if there is none. */
 export function leaseAnswer(result: CommandResult): LeaseAnswer | null {
   const { status, body } = result;
   if (body === undefined) return null;

@@ -1,4 +1,4 @@
-/** What clients ask for of single keys and ranges, as values and as the bytes that a node takes. */
+/** Client operations on single keys and ranges, and their encoding. */
 import { unreachable } from "../../lib/assert.ts";
 import { ByteWriter } from "../../lib/byte_writer.ts";
 import {
@@ -12,7 +12,7 @@ import {
 } from "../../wire/mod.ts";
 import { namedValue, type NamedValue, valueBytes } from "./versions.ts";
 
-/** The lease that a put hangs its key on, or for how long one is granted for it alone; 0: none. */
+/** The lease to attach the key to, or the TTL of a new lease for this key alone; 0: none. */
 export interface Hanging {
   readonly lease: number;
   readonly ttlMs: number;
@@ -30,7 +30,7 @@ export type Query =
   | { readonly kind: "get"; readonly key: string }
   | { readonly kind: "range"; readonly start: string; readonly end: string };
 
-/** What a transaction is made of. */
+/** An operation of a transaction. */
 export type Operation = SimpleCommand | Query;
 
 export function isQuery(operation: Operation): operation is Query {
@@ -53,7 +53,7 @@ export function writeSimple(writer: ByteWriter, command: SimpleCommand): void {
   }
 }
 
-/** Used again and again: runs make millions of requests. */
+/** Reused, because runs make millions of requests. */
 const writer = new ByteWriter(256);
 
 export function encodeQuery(query: Query): Uint8Array {
@@ -62,7 +62,7 @@ export function encodeQuery(query: Query): Uint8Array {
   return writer.take();
 }
 
-/** The command that `cursor` shows; null if it is none of these. */
+/** The command at `cursor`; null if it is not a simple command. */
 export function simpleCommandAt(cursor: CommandCursor): SimpleCommand | null {
   switch (cursor.kind) {
     case "put": {

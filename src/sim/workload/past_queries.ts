@@ -1,4 +1,4 @@
-/** Questions about what was: keys at old revisions, the versions of a key, and the changes that a watch is made of. */
+/** Historical queries: keys at old revisions, the versions of a key, and the changes that feed a watch. */
 import { unreachable } from "../../lib/assert.ts";
 import { ByteReader } from "../../lib/byte_reader.ts";
 import { ByteWriter } from "../../lib/byte_writer.ts";
@@ -25,7 +25,7 @@ export type PastQuery =
   | { readonly kind: "history"; readonly key: string; readonly below: number | null; readonly limit: number | null }
   | WatchQuery;
 
-/** The changes of a range from a place on. */
+/** The changes of a range, from a position on. */
 export interface WatchQuery {
   readonly kind: "changes";
   readonly start: string;
@@ -82,10 +82,10 @@ export function describePast(query: PastQuery): string {
   }
 }
 
-/** What a node answered, as text: equal to another where it says the same. */
+/** A node's response as text. Equivalent responses have equal texts. */
 export interface PastAnswer {
   readonly text: string;
-  /** Where a watch goes on. Null for everything else. */
+  /** Where a watch resumes; null for other queries. */
   readonly next: ChangesPlace | null;
 }
 

@@ -1,15 +1,15 @@
-/** One request of a client to one machine: it ends once for the client, and late answers are dropped. */
+/** One request from a client to one machine. It ends exactly once for the client, which ignores late responses. */
 import { unreachable } from "../../lib/assert.ts";
 import type { Node, ReadOutcome, Refusal, WriteOutcome } from "../../node/mod.ts";
 import { areOutdated } from "../../wire/mod.ts";
 import type { Host } from "../world/host.ts";
 import type { Site } from "./site.ts";
 
-/** How a request went, for its client. */
+/** The outcome of a request, as its client sees it. */
 export type Ending =
   { readonly kind: "done" } | { readonly kind: "refused"; readonly leader: Host | null } | { readonly kind: "lost" };
 
-/** What a request shares with every other. */
+/** The fields common to all requests. */
 export interface Question {
   /** The number of its client. */
   readonly client: number;
@@ -18,11 +18,11 @@ export interface Question {
   readonly onEnd: (ending: Ending) => void;
 }
 
-/** What is to be done with what the machine says of a write, also when its client has given up. */
+/** Handlers for the outcome of a write. They are called even after the client has given up. */
 export interface WriteQuestion extends Question {
   readonly request: { readonly commands: Uint8Array; readonly count: number };
   readonly onApplied: (outcome: WriteOutcome & { readonly kind: "applied" }) => void;
-  /** It never took effect by this question. */
+  /** This attempt did not take effect. */
   readonly onRefused: () => void;
 }
 
@@ -40,7 +40,7 @@ export function askToWrite(site: Site, question: WriteQuestion): void {
     switch (outcome.kind) {
       case "applied":
         if (areOutdated(outcome.results)) {
-          question.onRefused(); // the rules changed before it: a service port would check it again
+          question.onRefused(); // the rules changed first; a service port would authorize it again
           return { kind: "refused", leader: null };
         }
         question.onApplied(outcome);
@@ -76,7 +76,10 @@ export function askToRead(site: Site, question: ReadQuestion): void {
   });
 }
 
-/** Asks; the question ends at the latest when its client gives up. False when the machine is down: then it has ended. */
+/**
+ * Sends the request, which ends at the client's timeout at the latest. If the machine is down, ends the request and
+ * returns false.
+ */
 function ask(
   { timeline, trace, plan, group }: Site,
   { client, host, name, onEnd }: Question,

@@ -1,4 +1,6 @@
-/** What clients of one group see of the machines: those of `default` ask the cluster as a whole, those of another space its group alone. */
+/**
+ * The view of the machines for the clients of one group: the whole cluster for `default`, otherwise the space's group.
+ */
 import type { GroupId } from "../../raft/mod.ts";
 import type { Cluster } from "../world/cluster.ts";
 import type { Host } from "../world/host.ts";

@@ -1,4 +1,4 @@
-/** Transactions of clients, as values and as the bytes that a node takes. */
+/** The transactions of clients, and their encoding. */
 import { assert } from "../../lib/assert.ts";
 import { ByteWriter } from "../../lib/byte_writer.ts";
 import {
@@ -27,7 +27,7 @@ import { namedValue, type NamedValue, valueBytes } from "./versions.ts";
 
 export interface Condition {
   readonly key: string;
-  /** Left out: it is about one key; else about every key from that one up to here. */
+  /** If absent, the condition covers one key; otherwise every key from `key` up to `end`. */
   readonly end?: string;
   readonly target: CompareTarget;
   readonly relation: CompareRelation;

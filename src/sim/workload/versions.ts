@@ -1,11 +1,11 @@
-/** Versions of keys as clients see them: values by their names and lengths, which say everything of them. */
+/** Key versions as clients see them. A value is fully described by its id and length. */
 import { assert } from "../../lib/assert.ts";
 import type { KeyState } from "../../wire/mod.ts";
 
-/** Names a value; 0 stands for a key that does not exist. */
+/** Identifies a value; 0 means that the key does not exist. */
 export type ValueId = number;
 
-/** Every value begins with its name, and zeros follow. */
+/** Every value consists of its id, padded with zeros. */
 export const valueIdBytes = 4;
 
 /** A value that was put, or is compared with. */
@@ -15,16 +15,16 @@ export interface NamedValue {
   readonly length: number;
 }
 
-/** A key as it was for a while. */
+/** One version of a key. */
 export interface KeyVersion extends NamedValue {
   readonly createRevision: number;
   readonly modRevision: number;
   readonly version: number;
-  /** 0: it hangs on none. */
+  /** 0: no lease. */
   readonly lease: number;
 }
 
-/** One key in an answer. */
+/** One key in a response. */
 export interface FoundKey {
   readonly key: string;
   readonly version: KeyVersion;
@@ -47,7 +47,7 @@ export function versionOf({ value, createRevision, modRevision, version, lease }
   return { ...namedValue(value), createRevision, modRevision, version, lease };
 }
 
-/** Below 0 where the bytes of `a` come before those of `b`. */
+/** Negative if `a` sorts before `b` in byte order. */
 export function compareValues(a: NamedValue, b: NamedValue): number {
   return a.value - b.value || a.length - b.length;
 }

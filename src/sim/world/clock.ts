@@ -1,6 +1,6 @@
 /**
- * The clock of one machine: it starts anywhere, runs a little fast or slow, and may leap forward; it never goes back and
- * knows no date. Timers that come due are handed to the machine, which may be asleep.
+ * The monotonic clock of one machine. It starts at an arbitrary value, runs slightly fast or slow, and may jump
+ * forward. It has no date. Due timers are passed to the machine, which may be paused.
  */
 import { assert } from "../../lib/assert.ts";
 import type { Clock } from "../../node/mod.ts";
@@ -9,7 +9,7 @@ import type { Planned, Timeline } from "./timeline.ts";
 /** Runs the callbacks of a clock. */
 export interface ClockOwner {
   timer(callback: () => void): void;
-  /** What was deferred: comes after what has arrived, and perhaps a little later. */
+  /** Runs a deferred callback after the pending input, possibly with a short delay. */
   turn(callback: () => void): void;
 }
 
@@ -20,7 +20,7 @@ interface Timer {
 }
 
 export class SimClock implements Clock {
-  /** Local time runs through `localAt` at `realAt`, at `rate` local milliseconds a millisecond. */
+  /** Local time is `localAt` at simulation time `realAt`, and advances `rate` times as fast. */
   private realAt: number;
   private localAt: number;
   private rate = 1;
@@ -53,7 +53,7 @@ export class SimClock implements Clock {
     this.owner.turn(callback);
   }
 
-  /** From now on a second of the world takes `rate` seconds here. */
+  /** From now on, this clock advances by `rate` seconds per second of simulation time. */
   setRate(rate: number): void {
     assert(rate > 0, "a clock never goes back");
     this.settle(this.now());
@@ -67,7 +67,7 @@ export class SimClock implements Clock {
     this.rearm();
   }
 
-  /** Forgets all timers: the node that set them is gone. */
+  /** Cancels all timers, because the node that set them is gone. */
   clear(): void {
     for (const timer of this.timers) timer.planned?.callOff();
     this.timers.clear();
@@ -88,9 +88,9 @@ export class SimClock implements Clock {
   private arm(timer: Timer): void {
     const waitMs = Math.max(0, (timer.deadline - this.now()) / this.rate);
     timer.planned = this.timeline.after(waitMs, () => {
-      // Rounding must not make a timer come early.
+      // Rounding must not make a timer fire early.
       if (this.now() < timer.deadline) this.settle(timer.deadline);
-      // Still in the set while it waits for a machine that is asleep, so that it can be called off.
+      // The timer stays in the set while the machine is paused, so that it can still be cancelled.
       this.owner.timer(() => {
         if (this.timers.delete(timer)) timer.callback();
       });

@@ -1,4 +1,4 @@
-/** The machines of a run with all that is between them, and the rules that watch over them. Does nothing by itself but restart machines that crashed. */
+/** The machines of a run, their network and their checkers. On its own it only restarts machines that crashed. */
 import type { NodeEvent } from "../../events/mod.ts";
 import { assert, unreachable } from "../../lib/assert.ts";
 import type { Random } from "../../lib/random.ts";
@@ -20,30 +20,30 @@ import { Trace } from "../run/trace.ts";
 const clusterId = "70726f615f73696d756c61746f720000";
 
 export class Cluster {
-  /** That of `default`: for its clients. */
+  /** The group of `default`, for its clients. */
   readonly group = 0;
   readonly timeline = new Timeline();
   readonly trace: Trace;
   readonly network: SimNetwork;
   readonly groups: WatchedGroups;
-  /** Those of the group of `default`. */
+  /** The checkers of the group of `default`. */
   readonly safety: Safety;
   readonly reference: Reference;
   readonly history: History;
-  /** All that there are, by their ids: those that found the cluster, then those that may join it. */
+  /** All machines in id order: the initial members, then those that may join. */
   readonly machines: readonly Host[];
-  /** Those in service: founders from the beginning, others from when they join, until they are switched off for good. */
+  /** The machines in service: initial members from the start and others once they join, until they are retired. */
   hosts: readonly Host[];
-  /** Changes of the members that were asked for and have not ended. */
+  /** Membership changes in progress. */
   readonly requests = new Set<MembershipRequest>();
   /** Machines that are not restarted. */
   private readonly lost = new Set<NodeId>();
-  /** Clients only read for now. */
+  /** While set, clients only read. */
   isQuiet = false;
-  /** How often a machine fell. */
+  /** The number of machine crashes and stops. */
   falls = 0;
   private readonly restarts: Random;
-  /** Writes handed to disks. */
+  /** The number of writes submitted to disks. */
   private writes = 0;
 
   constructor(
@@ -93,7 +93,7 @@ export class Cluster {
     return { group, safety, reference, history: new History(reference, plan.keys) };
   }
 
-  /** Those in service. */
+  /** The ids of the machines in service. */
   get ids(): readonly NodeId[] {
     return this.hosts.map(({ id }) => id);
   }
@@ -108,7 +108,7 @@ export class Cluster {
     return this.hosts.filter((host) => host.isUp);
   }
 
-  /** The machine that leads the highest term, as far as it knows itself. */
+  /** Of the machines that consider themselves leader, the one with the highest term. */
   get leader(): Host | null {
     let leader: Host | null = null;
     for (const host of this.up) {
@@ -118,7 +118,7 @@ export class Cluster {
     return leader;
   }
 
-  /** All machines whose node considers itself leader, deposed ones that have not heard of it included. */
+  /** All machines whose node considers itself leader, including deposed leaders that do not know it yet. */
   get claimedLeaders(): readonly Host[] {
     return this.hosts.filter((host) => host.isUp && host.state.role.kind === "leader");
   }
@@ -129,20 +129,20 @@ export class Cluster {
     return leader !== null && happens(random, 0.4) ? leader : pick(random, this.hosts);
   }
 
-  /** Switches a machine off, for good. */
+  /** Switches a machine off permanently. */
   lose(host: Host): void {
     this.abandon(host);
     if (host.isUp) host.crash();
   }
 
-  /** Starts a machine that is to join: with an empty disk, and knowing no other node. */
+  /** Starts a joining machine, with an empty disk and no knowledge of other nodes. */
   join(host: Host): void {
     if (this.hosts.includes(host)) return;
     this.hosts = [...this.hosts, host];
     host.boot();
   }
 
-  /** Takes a machine out of service that has left the cluster. Its id never comes back. */
+  /** Takes a removed machine out of service. Its id is never reused. */
   retire(host: Host): void {
     this.hosts = this.hosts.filter((other) => other !== host);
     this.lose(host);
@@ -152,7 +152,7 @@ export class Cluster {
   get configurations(): readonly Membership[] {
     const { configurations } = this.safety;
     const { current } = configurations;
-    // What a leader has put into its log and not yet handed to its disk.
+    // Configurations that a leader has appended to its log but not yet submitted to its disk.
     const begun = this.up.flatMap(({ state: { log, membership } }) => {
       const isBehind = log.memberships.changedIndex > current.index;
       const leadsHere = current.index < log.firstIndex || log.matches(current);
@@ -182,7 +182,7 @@ export class Cluster {
     return true;
   }
 
-  /** Starts a machine that is down, unless it is switched off for good. */
+  /** Starts a machine that is down, unless it is switched off permanently. */
   restart(host: Host): void {
     if (!host.isUp && !this.lost.has(host.id)) host.boot();
   }

@@ -1,6 +1,6 @@
 /**
- * Connects a machine to the simulated network in datagrams: the endpoint of the UDP transport, with its greetings, fragments,
- * windows and repetitions, on a network that loses, repeats, reorders and damages each datagram by itself.
+ * Connects a machine to the simulated network through the UDP transport's endpoint, with its handshakes, fragmentation,
+ * windows and retransmissions. The network loses, duplicates, reorders and corrupts each datagram independently.
  */
 import { assert } from "../../lib/assert.ts";
 import { silentLogger } from "../../lib/logger.ts";
@@ -17,7 +17,7 @@ import { check } from "../run/violation.ts";
 
 export interface SimDatagramsOptions extends SimTransportOptions {
   readonly plan: DatagramPlan;
-  /** That of the machine. */
+  /** The machine's clock. */
   readonly clock: Clock;
   readonly random: Random;
   readonly trace: Trace;
@@ -64,7 +64,7 @@ export class SimDatagrams implements SimTransport {
     return this.endpoint.connected(peer);
   }
 
-  /** The node is gone, and says nothing of it. */
+  /** Closes without notifying the peers. */
   close(): void {
     this.closed = true;
     this.callOff();
@@ -90,7 +90,7 @@ export class SimDatagrams implements SimTransport {
     for (const bytes of datagrams) network.carry({ from: self, to }, bytes);
   };
 
-  /** Calls the peers, and sends what waits; again as soon as there is more to do. */
+  /** Sends handshakes and queued data, and schedules the next flush. */
   private flush(): void {
     const { clock } = this.options;
     if (this.closed) return;

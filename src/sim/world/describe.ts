@@ -1,8 +1,8 @@
-/** Messages and writes in a few words, for traces: `n1@2 → n2 AppendEntries 4@1 + 5..6@2, commit 4`. */
+/** Short descriptions of messages and writes, for traces: `n1@2 → n2 AppendEntries 4@1 + 5..6@2, commit 4`. */
 import { unreachable } from "../../lib/assert.ts";
 import type { EntryId, Index, Message, Persist, Term } from "../../raft/mod.ts";
 
-/** Sender at its term, receiver, and what the message says. */
+/** The sender and its term, the receiver, and the contents of the message. */
 export function describeMessage(message: Message): string {
   return `n${message.from}@${message.term} → n${message.to} ${message.kind}${detail(message)}`;
 }
@@ -65,7 +65,7 @@ function detail(message: Message): string {
   }
 }
 
-/** Runs of one term together, as `5..7@2`; `-` for nothing. */
+/** Groups consecutive entries of one term, as in `5..7@2`; `-` if there are none. */
 export function describeEntries(entries: readonly EntryId[]): string {
   const runs: { first: Index; last: Index; readonly term: Term }[] = [];
   for (const { index, term } of entries) {

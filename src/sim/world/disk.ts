@@ -1,6 +1,7 @@
 /**
- * The disk of one machine: writes become durable in order and after a while, it can be slow, hang or fail, and a power cut
- * leaves any state that the real storage could leave. Keeps its own record of what is durable, so that promises can be checked.
+ * The disk of one machine. Writes become durable in order, after a delay. The disk can be slow, hang or fail, and a
+ * power cut leaves any state that the real storage could leave. It keeps its own record of what is durable, so that
+ * acknowledgements can be checked.
  */
 import { assert } from "../../lib/assert.ts";
 import { ProaError } from "../../lib/errors.ts";
@@ -22,61 +23,63 @@ import { SnapshotDisk } from "./snapshot_disk.ts";
 import type { Timeline } from "./timeline.ts";
 import { check } from "../run/violation.ts";
 
-/** What a power cut would leave for sure. */
+/** The state that is guaranteed to survive a power cut. */
 export interface Durable {
   readonly hardState: HardState;
-  /** Invariant: `terms[i]` is the term of entry i + 1, of which a snapshot may be all that is left. */
+  /** Invariant: `terms[i]` is the term of entry i + 1, even if only a snapshot still covers that entry. */
   readonly terms: readonly Term[];
 }
 
 /** Observes what happens on the disk. */
 export interface DiskWatcher {
-  /** Before `write` is accepted; `lastTerm` is the term of the entry right before those of the write. */
+  /** Called before `write` is accepted. `lastTerm` is the term of the entry preceding the write's entries. */
   onWrite(write: Persist, lastTerm: Term): void;
   /** After a write was accepted. May throw to end the incarnation right there. */
   onWritten(): void;
-  /** `durable` is what has just become of `before`. */
+  /** The durable state has just changed from `before` to `durable`. */
   onDurable(group: GroupId, before: HardState, durable: Durable): void;
-  /** An entry was cut off a disk whose durable term was `before`, and nothing on it stands for it. */
+  /** An entry was truncated from a disk whose durable term was `before`, and no snapshot there covers it. */
   onDropped(group: GroupId, entry: EntryId, before: Term): void;
-  /** The term of an entry that is committed, for a snapshot does not tell the terms of those that it stands for. */
+  /** The term of a committed entry. A snapshot does not record the terms of the entries that it covers. */
   termAt(group: GroupId, index: Index): Term;
 }
 
 export interface DiskOptions {
   readonly random: Random;
-  /** Decides what a power cut leaves of notes and removals. */
+  /** Decides which commit notes and snapshot removals survive a power cut. */
   readonly cuts: Random;
   readonly timeline: Timeline;
   readonly watcher: DiskWatcher;
-  /** Carries out what the disk has to tell the node, once the machine is awake. */
+  /** Runs a notification for the node once the machine is awake. */
   readonly wake: (tell: () => void) => void;
   /** The mean time that a write takes; 0: it is durable when `persist` returns. Milliseconds. */
   readonly writeMs: number;
 }
 
 export class SimDisk {
-  /** What a data directory is numbered with when it is made. */
+  /** The number given to a data directory when it is created. */
   readonly directoryNumber: DirectoryNumber;
-  /** How many times longer a write takes now. */
+  /** The current multiplier of write latency. */
   slowness = 1;
-  /** How likely a write fails, and with it the node. */
+  /** The probability that a write fails, which stops the node. */
   failure = 0;
-  /** What was ever durable of each group: of one that was dropped its last state, for its promises hold for ever. */
+  /**
+   * The durable state of each group. A dropped group keeps its last state, because its acknowledgements stay binding.
+   */
   private readonly durableState = new Map<GroupId, Positions>();
-  /** What is durable, with all that is in flight. */
+  /** The durable state plus all writes in flight. */
   private accepted = new Map<GroupId, Positions>();
-  /** Each a call of `persist`; empty: of `drop`. */
+  /** One item per call of `persist`; an empty item is a call of `drop`. */
   private readonly pending: (readonly Persist[])[] = [];
   private memory = new MemoryStorage();
   private snapshots = new MemorySnapshots();
-  /** Completions that were planned for an earlier incarnation do not count. */
+  /** Used to ignore completions that were scheduled for an earlier incarnation. */
   private incarnation = 0;
   /** When the newest of the writes in flight will be done. */
   private doneAt = 0;
   private hangs = false;
   private rotten = false;
-  /** Writes whose time came while the disk hung. */
+  /** Writes that fell due while the disk hung. */
   private overdue = 0;
 
   constructor(private readonly options: DiskOptions) {
@@ -113,7 +116,7 @@ export class SimDisk {
     return storage;
   }
 
-  /** Opens the snapshots for a new incarnation of the node. Their writing may fail, too; what was committed is durable. */
+  /** Opens the snapshot store for a new incarnation. Snapshot writes may fail too; a committed snapshot is durable. */
   openSnapshots(): SnapshotStore {
     const { random, watcher } = this.options;
     return new SnapshotDisk(this.snapshots, () => {
@@ -122,22 +125,21 @@ export class SimDisk {
     });
   }
 
-  /** The snapshots that are there, by name. */
+  /** The names of the stored snapshots. */
   get snapshotNames(): readonly string[] {
     return this.snapshots.list();
   }
 
   /**
-   * Cuts the power. What was not synced is lost, kept or torn, in every combination that the real storage can leave:
+   * Cuts the power. Unsynced data is lost, kept or torn, in every combination that the real storage can leave:
    *
-   * - Of the writes in flight, any number of the oldest is kept. No other subset, and no part of one: each is a transaction that
-   *   begins after the one before it was synced, and SQLite drops a transaction of which any block is missing or torn
-   *   (test/storage/sqlite_torn_test.ts tears the blocks of real files).
-   * - The note of what is committed is a small file that is never synced: it holds any of the notes since the last cut, or none
-   *   that can be read.
-   * - Removed snapshots come back, each on its own, until the directory is synced.
-   * - Of a snapshot that was being written nothing is left: whatever blocks its file has, it has no snapshot's name until all
-   *   of them are synced.
+   * - Any prefix of the writes in flight survives, but no other subset and no partial write. Each write is a
+   *   transaction that begins after the previous one was synced, and SQLite drops a transaction with any missing or
+   *   torn block (test/storage/sqlite_torn_test.ts tears the blocks of real files).
+   * - The commit note is a small file that is never synced. It holds any of the notes since the last power cut, or is
+   *   unreadable.
+   * - Each removed snapshot may reappear, independently, until the directory is synced.
+   * - A partly written snapshot is lost, because its file gets a snapshot name only after all its blocks are synced.
    */
   crash(): void {
     const { random, cuts } = this.options;
@@ -148,7 +150,7 @@ export class SimDisk {
     const noteLeft = (notes: readonly EntryId[]): EntryId | null =>
       keepsNewest ? (notes.at(-1) ?? null) : pick(cuts, [null, ...notes]);
     this.memory = this.memory.crash({ unconfirmed, noteLeft });
-    const losesRemovals = happens(cuts, 0.3); // mostly the system has written them by itself
+    const losesRemovals = happens(cuts, 0.3); // usually the OS has already written them back
     this.snapshots = this.snapshots.crash(() => losesRemovals && happens(cuts, 0.5));
     this.accepted = new Map([...this.durableState].map(([group, positions]) => [group, copyOf(positions)]));
     this.incarnation++;
@@ -162,12 +164,12 @@ export class SimDisk {
     return this.pending.length === 0;
   }
 
-  /** How long it will be until all that is in flight is done. */
+  /** The time until all writes in flight are done. */
   get backlogMs(): Millis {
     return this.isIdle ? 0 : Math.max(0, this.doneAt - this.options.timeline.now);
   }
 
-  /** Whether a bit of what is stored here ever flipped: then the node stops for good once it reads that. */
+  /** Whether a stored bit was ever flipped. The node stops permanently once it reads the corrupt data. */
   get isRotten(): boolean {
     return this.rotten;
   }
@@ -201,7 +203,7 @@ export class SimDisk {
       watcher.onWrite(write, start.index > lastIndex ? start.term : (terms[lastIndex - 1] ?? 0));
     }
     const fails = happens(random, this.failure);
-    // A full disk takes nothing of the write; one that fails to sync it may have it all the same.
+    // A full disk stores none of the write. After a failed sync, the write may have been stored anyway.
     if (fails && happens(random, 0.5)) throw new ProaError("DISK_FAILED", "Cannot write: no space left on the device");
     this.memory.persist(writes);
     for (const write of writes) this.change(positionsOf(this.accepted, write.group), write);
@@ -212,7 +214,7 @@ export class SimDisk {
     this.takeIn(writes, () => watcher.onWritten());
   }
 
-  /** What the storage in memory was given becomes durable after a while. */
+  /** Schedules a write that the in-memory storage has accepted to become durable. */
   private takeIn(writes: readonly Persist[], onTaken: () => void = () => undefined): void {
     const { random, writeMs, timeline } = this.options;
     this.pending.push(writes);
@@ -228,7 +230,7 @@ export class SimDisk {
     });
   }
 
-  /** The oldest write is done: it counts from when the machine is awake to hear of it. */
+  /** Completes the oldest write, as soon as the machine is awake. */
   private tell(): void {
     const { incarnation } = this;
     this.options.wake(() => {
@@ -236,7 +238,7 @@ export class SimDisk {
     });
   }
 
-  /** The oldest write becomes durable, and the node hears of it. */
+  /** Makes the oldest write durable and notifies the node. */
   private completeNext(): void {
     const writes = this.pending.shift();
     assert(writes !== undefined, "a write was completed twice");
@@ -269,7 +271,7 @@ export class SimDisk {
     for (const entry of entries) terms.push(entry.term);
   }
 
-  /** What the store says after a restart must be what was durable before it. */
+  /** Checks that the state loaded after a restart is the state that was durable before it. */
   private verified(group: GroupId, restored: Restored): Restored {
     const { hardState, terms } = this.durableOf(group);
     const same = restored.hardState.term === hardState.term && restored.hardState.vote === hardState.vote;

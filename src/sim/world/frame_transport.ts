@@ -11,16 +11,16 @@ export interface SimTransportOptions {
   readonly self: NodeId;
   readonly clusterId: Uint8Array;
   readonly network: SimNetwork;
-  /** Told of each message before it leaves; may throw to end the incarnation right there. */
+  /** Called before each message is sent; may throw to end the incarnation at that point. */
   readonly onLeaving: (message: Message) => void;
 }
 
-/** The transport of one incarnation, and what arrives there. */
+/** The transport of one incarnation, with an entry point for incoming packets. */
 export interface SimTransport extends Transport {
   receive(packet: Packet): void;
 }
 
-/** Each message is a frame that travels alone. */
+/** Sends each message as a separate frame. */
 export class SimFrames implements SimTransport {
   onMessage: (message: Message) => void = () => undefined;
   readonly counters = newTransportCounters();
@@ -51,7 +51,7 @@ export class SimFrames implements SimTransport {
     this.closed = true;
   }
 
-  /** A frame arrived. One that was damaged is dropped, or the run fails. */
+  /** Receives a frame. A corrupted frame must be dropped, or the run fails. */
   receive(packet: Packet): void {
     const message = this.decode(packet);
     check(message === null || !packet.damaged, "L14", () => "a corrupt frame was accepted (L14)");

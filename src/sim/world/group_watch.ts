@@ -1,4 +1,4 @@
-/** Looks after one group of one incarnation: what must hold of it after each turn, alone and with the other nodes. */
+/** Checks the invariants of one group of one incarnation after each turn, locally and against the other nodes. */
 import {
   checkState,
   checkStep,
@@ -14,7 +14,7 @@ export class GroupWatch {
   /** The state at the end of the last turn, if there was one. */
   private before: Snapshot | null = null;
   private commitSeen = 0;
-  /** The configuration that was in force when it was last looked at, and where the log began and ended. */
+  /** The configuration and the bounds of the log at the last check. */
   private looked: { readonly membership: Membership; readonly first: number; readonly last: EntryId } | null = null;
 
   constructor(private readonly safety: Safety) {}
@@ -28,7 +28,7 @@ export class GroupWatch {
     this.checkConfiguration(state);
   }
 
-  /** Looks when the configuration, the beginning of the log or its last term has changed, or the log became shorter. */
+  /** Checks only if the configuration, the log's first index or its last term has changed, or the log has shrunk. */
   private checkConfiguration(state: Readonly<RaftState>): void {
     const { membership, log } = state;
     const { looked } = this;
@@ -43,8 +43,8 @@ export class GroupWatch {
   }
 
   /**
-   * Compares leadership and commit index with all that is known. Called as often as possible, because the disks must be
-   * right at the very moment (I7), and because the power may fail in the middle of a turn.
+   * Checks leadership and the commit index against the run's records. Called as often as possible, because the disks
+   * must be correct at that very moment (I7), and because the power may fail in the middle of a turn.
    */
   observe(state: Readonly<RaftState>): void {
     if (state.role.kind === "leader") this.safety.onLeader(state);

@@ -1,6 +1,6 @@
 /**
- * One machine: its disk and clock, and a real node that runs on it, crashes with the power and starts again. Everything
- * that reaches the node comes through here, in order, and waits while the machine is asleep.
+ * One machine: its disk, its clock, and a real node that crashes on a power cut and restarts. All input to the node
+ * passes through here in order, and is held while the machine is asleep.
  */
 import { assert } from "../../lib/assert.ts";
 import { CorruptError, ProaError } from "../../lib/errors.ts";
@@ -17,11 +17,11 @@ import type { Packet } from "./network.ts";
 import type { Surroundings } from "./surroundings.ts";
 import { check } from "../run/violation.ts";
 
-/** What a machine is built with. */
+/** The dependencies of a machine. */
 export interface HostSurroundings extends Surroundings {
   /** The node of `host` is gone: the power was cut, the disk failed, or it was stopped. */
   readonly onFall: (host: Host) => void;
-  /** A write was handed to the disk of `host`. Returns whether its power fails right now. */
+  /** A write was submitted to the disk of `host`. Returns whether its power fails right now. */
   readonly onWritten: (host: Host) => boolean;
 }
 
@@ -31,11 +31,11 @@ interface Connection {
   readonly onLost: () => void;
 }
 
-/** What waits while the machine is asleep, in the order in which it is then done: sockets and disk before timers (rule X2). */
+/** The kinds of held events, in the order of delivery on wake-up: sockets and disk before timers (rule X2). */
 const arrivals = ["input", "timer", "turn"] as const;
 type Arrival = (typeof arrivals)[number];
 
-/** Ends an incarnation in the middle of what it does. */
+/** Aborts an incarnation in the middle of an operation. */
 class PowerCutError extends Error {
   override readonly name = "PowerCutError";
 }
@@ -44,7 +44,7 @@ export class Host {
   readonly disks: MachineDisks;
   /** How fast the clock of this machine runs. */
   clockRate = 1;
-  /** How likely the power fails at each call for disk or network. */
+  /** The probability of a power cut at each disk or network call. */
   suddenDeath = 0;
   /** Multiplies the election timeout from the next start on. */
   timeoutFactor = 1;
@@ -90,17 +90,17 @@ export class Host {
     network.attach(id, (packet) => this.receive(packet));
   }
 
-  /** The disk that it runs on. */
+  /** The disk in use. */
   get disk(): SimDisk {
     return this.disks.current;
   }
 
-  /** Whether its data directory was lost: then nothing that it promises counts any more. */
+  /** Whether its data directory was lost, after which its votes and acknowledgements no longer count. */
   get isWiped(): boolean {
     return this.disks.lostOne;
   }
 
-  /** Whether nothing is to be expected of it any more. */
+  /** Whether the machine is permanently unusable. */
   get isLost(): boolean {
     return this.isWiped || this.disk.isRotten;
   }
@@ -118,7 +118,7 @@ export class Host {
     return this.asleep;
   }
 
-  /** Whether the node has answered all that it was asked about these groups. */
+  /** Whether the node has responded to all requests for these groups. */
   hasAnswered(groups: readonly GroupId[]): boolean {
     return [...this.connections].every(({ group }) => !groups.includes(group));
   }
@@ -128,7 +128,7 @@ export class Host {
     return this.running.state;
   }
 
-  /** Starts the node on what its disk holds. It stays down when that is damaged. */
+  /** Starts the node from its disk. The node stays down if the disk is corrupt. */
   boot(): void {
     assert(this.incarnation === null, "a machine that runs was started again");
     try {
@@ -166,7 +166,7 @@ export class Host {
     );
   }
 
-  /** Whether a node stopped as it should: because it read what had rotted. */
+  /** Whether the node stopped correctly, because it read data corrupted by bit rot. */
   private isDamage(error: unknown): error is CorruptError {
     return error instanceof CorruptError && this.disk.isRotten;
   }
@@ -176,13 +176,13 @@ export class Host {
     this.fall("loses its power");
   }
 
-  /** Cuts the power, and with it the data directory is gone: a new, empty one takes its place. */
+  /** Cuts the power and replaces the data directory with an empty one. */
   wipe(): void {
     if (this.isUp) this.fall("loses its power, and its data directory");
     this.disks.replace();
   }
 
-  /** Ends the node in order: it answers all requests, and only then ends. */
+  /** Stops the node gracefully: it responds to all requests before it ends. */
   stop(): void {
     assert(!this.asleep, "a machine that is asleep cannot be asked to stop");
     this.running.node.stop();
@@ -213,7 +213,7 @@ export class Host {
     }
   }
 
-  /** The clock of this machine runs at another speed from now on. */
+  /** Changes the rate of this machine's clock. */
   setClockRate(rate: number): void {
     this.clockRate = rate;
     this.incarnation?.clock.setRate(rate);
@@ -229,8 +229,8 @@ export class Host {
   }
 
   /**
-   * Hands a request to the node; `answered` is to be called when the node answers it. `onLost` is called instead when
-   * the node falls before. False when the machine is down: then nothing was sent.
+   * Passes a request to the node. Call `answered` when the node responds. `onLost` is called instead if the node goes
+   * down first. Returns false, and sends nothing, if the machine is down.
    */
   request(ask: (node: Node, answered: () => void) => void, onLost: () => void, group: GroupId = 0): boolean {
     if (this.incarnation === null) return false;
@@ -273,7 +273,7 @@ export class Host {
     this.arrive("input", () => incarnation.transport.receive(packet));
   }
 
-  /** Lets something reach the node, at once or when the machine wakes up. */
+  /** Delivers an event to the node, immediately or when the machine wakes up. */
   private arrive(kind: Arrival, callback: () => void): void {
     if (this.incarnation === null) return;
     if (this.asleep) this.held[kind].push(callback);

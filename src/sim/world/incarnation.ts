@@ -1,4 +1,4 @@
-/** One incarnation of a node, from start to crash: a real node on the ports of its machine, and the checks after each turn. */
+/** One incarnation of a node, from start to crash: a real node on a simulated machine, checked after each turn. */
 import { textOf } from "../../events/mod.ts";
 import type { Spaces } from "../../kv/mod.ts";
 import type { Random } from "../../lib/random.ts";
@@ -28,7 +28,7 @@ export interface IncarnationOptions {
   readonly id: NodeId;
   /** Counts the incarnations on this machine from 1. */
   readonly number: number;
-  /** That of the disk. */
+  /** The disk's directory number. */
   readonly directoryNumber: DirectoryNumber;
   readonly storage: Storage;
   readonly snapshots: SnapshotStore;
@@ -36,9 +36,9 @@ export interface IncarnationOptions {
   readonly timeoutFactor: number;
   /** Runs the timers of the node. */
   readonly owner: ClockOwner;
-  /** What the clock shows at the start, and how fast it runs. */
+  /** The clock's initial value and rate. */
   readonly clock: { readonly offsetMs: number; readonly rate: number };
-  /** Called before each message leaves; may throw to end the incarnation right there. */
+  /** Called before each message is sent; may throw to end the incarnation at that point. */
   readonly onLeaving: () => void;
 }
 
@@ -108,7 +108,7 @@ export class Incarnation {
     return this.node.inspect(0);
   }
 
-  /** What must hold of the node after each turn, in each of its groups. */
+  /** Checks the invariants of each of the node's groups after a turn. */
   afterTurn(): void {
     for (const [group, watch] of this.watches) if (this.node.hosts(group)) watch.afterTurn(this.node.inspect(group));
     const { state } = this;
@@ -119,12 +119,12 @@ export class Incarnation {
     );
   }
 
-  /** Compares each group with all that is known of it: see {@link GroupWatch.observe}. */
+  /** Checks each group against the run's records: see {@link GroupWatch.observe}. */
   observe(): void {
     for (const [group, watch] of this.watches) if (this.node.hosts(group)) watch.observe(this.node.inspect(group));
   }
 
-  /** The node is gone: none of its timers fires any more, and nothing of it leaves. */
+  /** Ends the node: its timers no longer fire, and it sends nothing more. */
   end(): void {
     this.clock.clear();
     this.transport.close();

@@ -1,4 +1,4 @@
-/** LinkSet from node to node, and sets of those that a fault has hit. */
+/** Links between nodes, and sets of links that are affected by a fault. */
 import type { NodeId } from "../../raft/mod.ts";
 
 /** One direction between two nodes. */
@@ -7,7 +7,7 @@ export interface Link {
   readonly to: NodeId;
 }
 
-/** The links that something is wrong with. Faults overlap in them, and each is undone on its own. */
+/** A set of faulty links. Faults may overlap, and each is undone independently. */
 export class LinkSet {
   private readonly counts = new Map<string, number>();
 
@@ -48,7 +48,7 @@ export function linksBetween(left: readonly NodeId[], right: readonly NodeId[]):
   );
 }
 
-/** Every link between two of `ids` that `isWanted`. */
+/** Every link between two of `ids` for which `isWanted` holds. */
 export function linksWhere(ids: readonly NodeId[], isWanted: (link: Link) => boolean): readonly Link[] {
   return ids
     .flatMap((from) => ids.map((to) => ({ from, to })))

@@ -1,4 +1,4 @@
-/** The disks of one machine, one after the other: what was on those that are lost is remembered here, for the checks alone. */
+/** The successive disks of one machine. The contents of lost disks are kept for the checks only. */
 import { assert } from "../../lib/assert.ts";
 import type { EntryId, GroupId } from "../../raft/mod.ts";
 import type { SimDisk } from "./disk.ts";
@@ -7,7 +7,7 @@ export class MachineDisks {
   /** The last one is in use. */
   private readonly disks: SimDisk[] = [];
 
-  /** `make` makes an empty disk; they are numbered from 1. */
+  /** `make` creates an empty disk. Disks are numbered from 1. */
   constructor(private readonly make: (number: number) => SimDisk) {
     this.replace();
   }
@@ -22,12 +22,15 @@ export class MachineDisks {
     return this.disks.length > 1;
   }
 
-  /** Puts an empty disk in the place of the one in use. The machine must be down. */
+  /** Replaces the disk in use with an empty one. The machine must be down. */
   replace(): void {
     this.disks.push(this.make(this.disks.length + 1));
   }
 
-  /** Whether `entry` is durable on any of them, lost or not: a promise counts until another node can know that it is lost. */
+  /**
+   * Whether `entry` is durable on any of the disks, lost or not. An acknowledgement counts until another node can know
+   * of the loss.
+   */
   everHeld(group: GroupId, { index, term }: EntryId): boolean {
     return this.disks.some((disk) => disk.durableOf(group).terms[index - 1] === term);
   }

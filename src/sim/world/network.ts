@@ -1,6 +1,6 @@
 /**
- * The network between the machines: frames as bytes that take their time, overtake each other, get lost, come twice, come
- * seconds later, or come damaged. It knows which {@link LinkSet} are cut and nothing of what the messages mean.
+ * The network between the machines. Frames are bytes that can be delayed, reordered, lost, duplicated, replayed seconds
+ * later, or corrupted. The network knows which links are cut ({@link LinkSet}), but does not interpret messages.
  */
 import { assert } from "../../lib/assert.ts";
 import { ByteWriter } from "../../lib/byte_writer.ts";
@@ -15,35 +15,35 @@ import type { Trace } from "../run/trace.ts";
 
 /** How the network treats each frame: probabilities from 0 to 1, times in milliseconds. */
 export interface NetworkConditions {
-  /** What every frame takes; it varies by a fifth. */
+  /** The base latency of every frame; it varies by a fifth. */
   readonly delayMs: number;
-  /** The mean of an extra delay that each frame draws; above 0, frames overtake each other. */
+  /** The mean of an extra random delay per frame. Above 0, frames can be reordered. */
   readonly spreadMs: number;
   readonly loss: number;
   readonly duplicates: number;
-  /** It is delivered, and again up to {@link replayMsMax} later. */
+  /** The frame is delivered, and delivered again up to {@link replayMsMax} later. */
   readonly replays: number;
-  /** It arrives up to {@link stragglerMsMax} late, and all that follows overtakes it. */
+  /** The frame arrives up to {@link stragglerMsMax} late, and later frames overtake it. */
   readonly stragglers: number;
-  /** A bit of it flips, or its end is missing. */
+  /** The frame has a flipped bit or is truncated. */
   readonly corruption: number;
 }
 
-/** A network that only takes its time. */
+/** A network with latency but no faults. */
 export function calm(delayMs: number): NetworkConditions {
   return { delayMs, spreadMs: 0, loss: 0, duplicates: 0, replays: 0, stragglers: 0, corruption: 0 };
 }
 
-/** The latest that a frame arrives. */
+/** The maximum delay of a straggler. */
 const stragglerMsMax = 500;
-/** The latest that a frame arrives where frames are shuffled. */
+/** The maximum delay on a shuffled link. */
 const shuffleMsMax = 200;
-/** The latest that a frame comes back. */
+/** The maximum delay of a replay. */
 const replayMsMax = 4000;
-/** Frames that are kept for each machine. */
+/** How many frames are kept for each machine. */
 const keptMax = 100;
 
-/** What arrives at a machine. `damaged` frames differ from what was sent, and must never pass for a message. */
+/** A packet that arrives at a machine. A `damaged` frame differs from what was sent, and must never be accepted. */
 export interface Packet {
   readonly bytes: Uint8Array;
   readonly damaged: boolean;
@@ -65,15 +65,15 @@ function describeDatagram({ from, to }: Link, { length }: Uint8Array): string {
 const sharedBytes = 16 * 1024;
 
 export class SimNetwork {
-  /** Nothing gets through here. */
+  /** These links deliver nothing. */
   readonly cuts = new LinkSet();
-  /** What goes through here arrives in any order within {@link shuffleMsMax}, and half of it twice. */
+  /** These links deliver frames in any order within {@link shuffleMsMax}, and half of them twice. */
   readonly shuffles = new LinkSet();
   conditions: NetworkConditions;
   private readonly receivers = new Map<NodeId, (packet: Packet) => void>();
-  /** Frames that left in an earlier era never arrive. */
+  /** Frames sent in an earlier era never arrive. */
   private era = 0;
-  /** When the newest frame of each link arrives: nothing overtakes it while frames keep their order. */
+  /** The arrival time of the newest frame on each link, which keeps frames in order unless they are reordered. */
   private readonly arrivals = new Map<number, number>();
   private writer = new ByteWriter(sharedBytes);
   private readonly delays: Random;
@@ -82,7 +82,7 @@ export class SimNetwork {
   private readonly damages: Random;
   private readonly stragglers: Random;
   private readonly disorder: Random;
-  /** By receiver, some of what was sent to it at any time; null: nothing is kept. */
+  /** A sample of the frames ever sent to each receiver; null if none are kept. */
   private kept: Map<NodeId, Packet[]> | null = null;
   private readonly echoes: Random;
 
@@ -98,7 +98,7 @@ export class SimNetwork {
     this.echoes = streamOf(seed, "network echoes");
   }
 
-  /** Every machine there is. */
+  /** The ids of all machines. */
   get ids(): readonly NodeId[] {
     return [...this.receivers.keys()];
   }
@@ -136,7 +136,7 @@ export class SimNetwork {
     }
   }
 
-  /** From now on some of all that is sent is kept, so that it can come again: see {@link pastOf}. */
+  /** Starts keeping a sample of the sent frames for replay: see {@link pastOf}. */
   keepSome(): void {
     this.kept = new Map();
   }
@@ -149,7 +149,10 @@ export class SimNetwork {
     else packets[this.echoes.integer(0, keptMax - 1)] = packet;
   }
 
-  /** What was sent to `to` until now, as far as it was kept: each call of the returned function lets it arrive again, within `withinMs`, in any order. */
+  /**
+   * Captures the kept frames sent to `to` so far. Each call of the returned function delivers them again, in any order
+   * within `withinMs`.
+   */
   pastOf(to: NodeId): (withinMs: number) => void {
     const packets = [...(this.kept?.get(to) ?? [])];
     return (withinMs) => {
@@ -158,7 +161,7 @@ export class SimNetwork {
     };
   }
 
-  /** Loses all that is in flight. */
+  /** Drops all frames in flight. */
   loseAll(): void {
     this.era++;
   }

@@ -1,4 +1,4 @@
-/** The real store, reporting each state that it reaches: by an entry, or by the image of another store. */
+/** The real store, reporting each state that it reaches by applying an entry or restoring an image. */
 import { type ImageSink, type Spaces, Store } from "../../kv/mod.ts";
 import { ByteWriter } from "../../lib/byte_writer.ts";
 import type { Entry, Index } from "../../raft/mod.ts";
@@ -20,7 +20,7 @@ const everything = ((): Uint8Array => {
 const answers = new ByteWriter();
 
 export class ObservedStore extends Store {
-  /** What showed before the entry of which a part is applied. */
+  /** The visible contents before the entry that is partly applied. */
   private before: Uint8Array | null = null;
 
   constructor(private readonly observer: StoreObserver) {
@@ -39,7 +39,7 @@ export class ObservedStore extends Store {
     return false;
   }
 
-  /** Null where that is known only once the entry is applied. */
+  /** The visible contents; null if they cannot be read until the entry is applied. */
   private shown(): Uint8Array | null {
     answers.reset();
     return this.read(everything, answers, { clock: null, answersBytesMax: Infinity }) === "answered"

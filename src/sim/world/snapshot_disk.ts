@@ -1,9 +1,9 @@
-/** The snapshots on the disk of one machine: those in memory, where each step of writing one may be the node's last. */
+/** The snapshots of one machine, held in memory. The node may crash at any step of writing one. */
 import type { GroupId } from "../../raft/mod.ts";
 import type { SnapshotMeta, SnapshotReader, SnapshotStore, SnapshotWriter } from "../../storage/mod.ts";
 
 export class SnapshotDisk implements SnapshotStore {
-  /** `onStep` is called before and after each step of writing a snapshot; it may throw to end the incarnation right there. */
+  /** `onStep` is called around each step of writing a snapshot; it may throw to end the incarnation at that point. */
   constructor(
     private readonly snapshots: SnapshotStore,
     private readonly onStep: () => void,

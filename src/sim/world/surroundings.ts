@@ -9,7 +9,7 @@ import type { Trace } from "../run/trace.ts";
 
 export interface Surroundings {
   readonly plan: Plan;
-  /** What the cluster is founded with. A machine that is not in it joins. */
+  /** The initial configuration. A machine outside it joins later. */
   readonly founders: Membership;
   /** 32 hexadecimal digits. */
   readonly clusterId: string;
@@ -18,6 +18,6 @@ export interface Surroundings {
   readonly trace: Trace;
   readonly network: SimNetwork;
   readonly groups: WatchedGroups;
-  /** Called with what each node tells of what it does. */
+  /** Called with every event that a node emits. */
   readonly onEvent: (event: NodeEvent) => void;
 }

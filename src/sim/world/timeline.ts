@@ -1,9 +1,9 @@
-/** Virtual time: what happens next, by its time and then in the order in which it was planned. Knows nothing of what happens. */
+/** Virtual time: a queue of opaque events, ordered by time and then by the order in which they were scheduled. */
 import { assert } from "../../lib/assert.ts";
 
-/** Something that will happen. */
+/** A scheduled event. */
 export class Planned {
-  /** `run` is null once it is called off. */
+  /** `run` is null once the event is cancelled. */
   constructor(
     readonly time: number,
     readonly order: number,
@@ -18,13 +18,13 @@ export class Planned {
 export class Timeline {
   /** Milliseconds since the run began. */
   now = 0;
-  /** Events that have happened. */
+  /** The number of events that have run. */
   count = 0;
-  /** A binary heap: the first one is next. */
+  /** A binary heap with the next event first. */
   private readonly heap: Planned[] = [];
   private planned = 0;
 
-  /** Plans `run` for `time`, or for now if that has passed. */
+  /** Schedules `run` for `time`, or for now if that has passed. */
   at(time: number, run: () => void): Planned {
     assert(!Number.isNaN(time), "a time must be a number");
     const planned = new Planned(Math.max(time, this.now), this.planned++, run);
@@ -36,7 +36,7 @@ export class Timeline {
     return this.at(this.now + delayMs, run);
   }
 
-  /** Lets the next event happen, unless it lies after `until`. False when there was none. */
+  /** Runs the next event, unless it is later than `until`. Returns false if no event ran. */
   step(until: number): boolean {
     for (let next = this.heap[0]; next !== undefined && next.time <= until; next = this.heap[0]) {
       this.removeFirst();
