@@ -1,19 +1,22 @@
-/** Complete reads and writes on a descriptor, without a stream: a pipe that is full or empty for now is waited for. */
+/** Complete reads and writes on a file descriptor, without a stream. They wait while a pipe is full or empty. */
 import { errorCode } from "../../src/lib/system_errors.ts";
 import { constants, fstatSync, openSync, readSync, writeSync } from "node:fs";
 
-/** When blocking must end, on the clock of `performance.now()`, and what is thrown then. */
+/** The deadline for blocking, on the clock of `performance.now()`, and the error to throw when it passes. */
 let limit: { readonly deadline: number; readonly error: Error } | null = null;
 
-/** Throws `error` out of every read and write that waits for the other end of a pipe or terminal at `deadline`. */
+/** Makes any read or write that is still waiting on a pipe or terminal at `deadline` throw `error`. */
 export function limitBlocking(deadline: number, error: Error): void {
   limit = { deadline, error };
 }
 
-/** Descriptors that return at once, by those that they stand for. */
+/** Non-blocking descriptors, by the descriptor that they replace. */
 const impatient = new Map<number, number>();
 
-/** `descriptor`, or one for the same pipe or terminal that does not block: no timer runs in a process that is blocked. */
+/**
+ * Returns `descriptor`, or a non-blocking one for the same pipe or terminal, because timers cannot fire while the
+ * process is blocked.
+ */
 function unblocked(descriptor: number, access: number): number {
   if (limit === null) return descriptor;
   const known = impatient.get(descriptor);
@@ -24,7 +27,7 @@ function unblocked(descriptor: number, access: number): number {
     try {
       opened = openSync(`/proc/self/fd/${String(descriptor)}`, access | constants.O_NONBLOCK | constants.O_NOCTTY);
     } catch {
-      // not on this system, or the other end is closed: reading and writing will tell
+      // Unsupported on this system, or the other end is closed, which the read or write will report.
     }
   }
   impatient.set(descriptor, opened);
@@ -33,7 +36,8 @@ function unblocked(descriptor: number, access: number): number {
 
 /** Writes all of `bytes`. False when the reader has closed the pipe. */
 export function writeFully(descriptor: number, bytes: Uint8Array): boolean {
-  const target = descriptor === 2 ? descriptor : unblocked(descriptor, constants.O_WRONLY); // errors are printed even after the deadline
+  // Errors are printed even after the deadline.
+  const target = descriptor === 2 ? descriptor : unblocked(descriptor, constants.O_WRONLY);
   for (let offset = 0; offset < bytes.length;) {
     try {
       offset += writeSync(target, bytes, offset);
@@ -61,14 +65,14 @@ export function readFully(descriptor: number, bytesMax: number): Uint8Array<Arra
   }
 }
 
-/** Waits until something arrives. How many bytes were read, from `offset` on; 0 at the end. */
+/** Waits for input and reads it into `buffer` at `offset`. Returns the number of bytes, or 0 at end of file. */
 function readSome(descriptor: number, buffer: Uint8Array, offset: number): number {
   const source = unblocked(descriptor, constants.O_RDONLY);
   for (;;) {
     try {
       return readSync(source, buffer, offset, buffer.length - offset, null);
     } catch (error) {
-      if (errorCode(error) === "EOF") return 0; // how Windows ends a pipe
+      if (errorCode(error) === "EOF") return 0; // how Windows reports the end of a pipe
       waitIfBusy(error);
     }
   }
@@ -76,7 +80,7 @@ function readSome(descriptor: number, buffer: Uint8Array, offset: number): numbe
 
 const waitCell = new Int32Array(new SharedArrayBuffer(4));
 
-/** Waits a millisecond when a non-blocking descriptor is not ready, and throws every other error on. */
+/** Waits a millisecond if a non-blocking descriptor is not ready, and rethrows every other error. */
 function waitIfBusy(error: unknown): void {
   if (errorCode(error) !== "EAGAIN") throw error;
   if (limit !== null && performance.now() > limit.deadline) throw limit.error;

@@ -1,14 +1,14 @@
 /**
- * The shell script that begins a program under a guard, and is the guard. Both are in one process group, which the guard ends
- * by `kill 0`, "my own group": so it needs no process id, and can hit nothing else, however many ids were used again since.
+ * The shell script that starts a program and acts as its guard. Both are in one process group, which the guard kills
+ * with `kill 0` (its own group). It therefore needs no process id and cannot hit another process after ids are reused.
  *
- * On descriptor 3 it reads lines from proa. Each says how long the group may run from now on, in seconds that are slept one
- * after the other; the first lets the program begin. `end` ends the guard and lets the group be. The end of the lines means
- * that proa is gone: the group is killed, or never begins.
+ * The guard reads lines from proa on descriptor 3. Each line gives the time that the group may still run, as a list of
+ * seconds to sleep in sequence. The first line starts the program. `end` stops the guard and leaves the group running.
+ * End of file means that proa is gone: the group is killed, or the program never starts.
  *
- * What the environment can change of a shell (variables, exported functions, a `sleep` of its own, the decimal sign) is set
- * before it is used, and only in subshells: the program finds everything as it was. The guard was orphaned before the program
- * begins, so that the program does not find a child that it has not started.
+ * Everything through which the environment can affect a shell (variables, exported functions, a different `sleep`, the
+ * decimal separator) is set before use, and only in subshells, so the program's environment is unchanged. The guard is
+ * orphaned before the program starts, so that the program has no child that it did not start.
  */
 export const guardScript = `
 (

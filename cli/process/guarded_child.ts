@@ -1,7 +1,7 @@
 /**
- * A program with a deadline that holds even when this process is killed or stopped. It runs in a process group of its own,
- * together with a small shell script that is told again and again how long the program may still run, and kills the group when
- * that time is over or this process is gone.
+ * Runs a program with a deadline that holds even if this process is killed or stopped. The program has its own process
+ * group, shared with a small guard script. The guard is repeatedly told how long the program may still run, and kills
+ * the group when that time is over or this process is gone.
  */
 import { spawn } from "node:child_process";
 import type { ChildProcess } from "node:child_process";
@@ -15,14 +15,14 @@ export interface GuardedProgram {
   readonly program: string;
   readonly programArguments: readonly string[];
   readonly env: NodeJS.ProcessEnv;
-  /** Until when it may run unless it is told otherwise, on the clock of `performance.now()`. */
+  /** The initial deadline, on the clock of `performance.now()`. */
   readonly until: number;
 }
 
-/** The share of the time that is told to the script, which begins to count a little later. */
+/** The share of the remaining time that is given to the guard, because it starts counting slightly later. */
 const guardShare = 0.95;
 
-/** The longest single sleep of the guard, which may outlive the program by as much. Seconds. */
+/** The guard's longest single sleep, which may outlive the program by that long. Seconds. */
 const sleepMax = 5;
 
 export class GuardedChild {
@@ -33,14 +33,17 @@ export class GuardedChild {
 
   private constructor(
     child: ChildProcess,
-    /** The id of the process and of its group. The group has it for as long as the guard is in it. */
+    /** The id of the process and its group. The id cannot be reused while the guard is in the group. */
     private readonly pid: number,
     private readonly guard: Writable,
   ) {
     this.ended = exitStatusOf(child).then((status) => this.endGuard(status));
   }
 
-  /** Its status is 127 where there is no such program, and 126 where it cannot be run. Throws LOCAL_RESOURCE without a shell. */
+  /**
+   * The exit status is 127 if the program does not exist, and 126 if it cannot be executed. Throws LOCAL_RESOURCE if
+   * there is no shell.
+   */
   static async start({ program, programArguments, env, until }: GuardedProgram): Promise<GuardedChild> {
     const child = spawn("/bin/sh", ["-c", guardScript, "proa", program, ...programArguments], {
       env,
@@ -51,13 +54,13 @@ export class GuardedChild {
     const guard = child.stdio[3];
     assert(guard instanceof Writable, "descriptor 3 of the guard is not a pipe");
     guard.on("error", () => undefined); // the group was killed
-    process.kill(-pid, 0); // throws unless it leads a group of its own: the guard would end ours
+    process.kill(-pid, 0); // throws unless the child leads its own group; else the guard would kill ours
     const guarded = new GuardedChild(child, pid, guard);
-    await guarded.mayRunUntil(until); // before this has come, nothing begins
+    await guarded.mayRunUntil(until); // the program starts only after this arrives
     return guarded;
   }
 
-  /** On the clock of `performance.now()`. Resolves once that is on its way. */
+  /** Sets the deadline, on the clock of `performance.now()`. Resolves once it has been written to the guard. */
   mayRunUntil(time: number): Promise<void> {
     return new Promise((resolve) => {
       if (this.hasEnded) return resolve();
@@ -74,12 +77,12 @@ export class GuardedChild {
     });
   }
 
-  /** Sends a signal to all of the group, as far as it is still there. */
+  /** Sends a signal to the whole group, unless the program has ended. */
   signal(signal: NodeJS.Signals): void {
     if (!this.hasEnded) signalProcess(-this.pid, signal);
   }
 
-  /** Asks the group to end, and makes it at `killAt`. */
+  /** Sends SIGTERM to the group, and SIGKILL at `killAt`. */
   end({ killAt }: { readonly killAt: number }): void {
     this.signal("SIGTERM");
     this.killTimer = setTimeout(
@@ -90,7 +93,10 @@ export class GuardedChild {
     );
   }
 
-  /** Lets what the program has started be; where the lock is lost, the guard ends that, too. Resolves to `status`. */
+  /**
+   * Stops the guard. The program's children keep running, unless the lock was lost, in which case the guard kills them.
+   * Resolves to `status`.
+   */
   private endGuard(status: number): Promise<number> {
     const isLost = this.killTimer !== null;
     if (this.killTimer !== null) clearTimeout(this.killTimer);

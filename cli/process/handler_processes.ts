@@ -1,6 +1,6 @@
 /**
- * Shell commands that run one after another, none of which outlives this process: each has a process group of its own, and a
- * small shell script kills the last one when this process ends, even by SIGKILL. A command may run for any time.
+ * Runs shell commands one at a time, so that none outlives this process. Each has its own process group, and a small
+ * guard script kills the running one when this process ends, even by SIGKILL. Commands have no time limit.
  */
 import { spawn } from "node:child_process";
 import type { ChildProcess } from "node:child_process";
@@ -11,18 +11,21 @@ import { signalProcess } from "../../src/local/processes.ts";
 export interface HandlerStart {
   readonly command: string;
   readonly env: NodeJS.ProcessEnv;
-  /** The descriptor that it reads; the caller closes it. */
+  /** The command's standard input. The caller closes it. */
   readonly stdin: number;
 }
 
-/** Begins with the command only when the guard knows of it: if we are gone before, it never does. */
+/** Starts the command only after the guard knows its group. If this process ends first, the command never starts. */
 const gateScript = `
 read -r proa_gate <&3 || exit 125
 exec 3<&-
 exec /bin/sh -c "$1"
 `;
 
-/** Each line names the group that runs, or none, and is answered; the end of the lines says that we are gone. Removes our folder of files, too. */
+/**
+ * Each input line names the running group, or none, and is acknowledged. End of file means that this process is gone:
+ * the guard kills the group and removes our folder.
+ */
 const guardScript = `
 trap '' PIPE
 while read -r group; do running=$group; echo; done
@@ -33,7 +36,7 @@ while read -r group; do running=$group; echo; done
 /** The longest environment variable: Linux allows 128 KiB including the name, Windows 32,767 characters. */
 export const variableBytesMax = process.platform === "win32" ? 30_000 : 128 * 1024 - 64;
 
-/** Windows has neither /bin/sh nor groups: there a command is run as it is. */
+/** Windows has neither /bin/sh nor process groups, so commands run unguarded there. */
 const hasGroups = process.platform !== "win32";
 
 export class HandlerProcesses {
@@ -41,7 +44,7 @@ export class HandlerProcesses {
   /** Called when the guard has read the last line, or is gone. */
   private heard: () => void = () => undefined;
 
-  /** `guard` is null where there are no groups. */
+  /** `guard` is null on systems without process groups. */
   private constructor(private readonly guard: ChildProcess | null) {
     guard?.stdout?.on("data", () => this.heard()).once("close", () => this.heard());
   }
@@ -53,7 +56,7 @@ export class HandlerProcesses {
     const args = ["-c", guardScript, "proa-guard", folder];
     const guard = spawn("/bin/sh", args, { stdio: [...stdio], detached: true });
     await startedPid(guard);
-    guard.stdin.on("error", () => undefined); // it was killed: then nothing guards, and all goes on
+    guard.stdin.on("error", () => undefined); // if the guard is killed, continue unguarded
     return new HandlerProcesses(guard);
   }
 
@@ -79,13 +82,13 @@ export class HandlerProcesses {
     }
   }
 
-  /** Sends a signal to the command that runs, with all that it has started. */
+  /** Sends a signal to the running command and all its children. */
   signal(signal: NodeJS.Signals): void {
     const pid = this.running?.pid;
     if (pid !== undefined) signalProcess(hasGroups ? -pid : pid, signal);
   }
 
-  /** Resolves once the guard has the line, or is gone: that it was written does not say that it has left. */
+  /** Resolves once the guard has acknowledged the line or is gone. A completed write does not prove delivery. */
   private tellGuard(line: string): Promise<void> {
     const { guard } = this;
     const stdin = guard?.stdin ?? null;

@@ -1,4 +1,4 @@
-/** Runs proa itself as another process, for work that is to be shared or kept apart, and collects what it prints. */
+/** Runs proa itself as a child process, to parallelize or isolate work, and collects its output. */
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import type { Context } from "../context.ts";
@@ -10,7 +10,10 @@ export interface Printed {
   readonly stderr: string;
 }
 
-/** Resolves when the process has ended. It is interrupted when `end` comes first, and then prints what it has done so far. */
+/**
+ * Resolves when the process has exited. If `end` comes first, the process is interrupted and prints its partial
+ * results.
+ */
 export async function runProa(
   args: readonly string[],
   { runtime, end, env }: { readonly end: RunEnd; readonly env?: NodeJS.ProcessEnv } & Pick<Context, "runtime">,
@@ -19,7 +22,7 @@ export async function runProa(
   assert(program !== undefined, "runtime names no program");
   const child = spawn(program, [...words, ...args], {
     stdio: ["ignore", "pipe", "pipe"],
-    detached: true, // a terminal interrupts all of a group, and the interrupt is passed on here
+    detached: true, // a terminal interrupts the whole group, and we forward the interrupt ourselves
     windowsHide: true,
     ...(env !== undefined && { env }),
   });

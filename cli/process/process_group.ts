@@ -1,4 +1,4 @@
-/** Programs that a shell starts in a process group of their own: how they begin, are signalled, and end. */
+/** Helpers for starting and awaiting programs that a shell runs in their own process group. */
 import type { ChildProcess } from "node:child_process";
 import { once } from "node:events";
 import { constants } from "node:os";
@@ -7,7 +7,10 @@ import { assert } from "../../src/lib/assert.ts";
 import { ProaError } from "../../src/lib/errors.ts";
 import { quoteLine } from "../../src/lib/shell_quote.ts";
 
-/** The id of the process, once it runs; with `detached`, that of its group too. Throws LOCAL_RESOURCE where /bin/sh cannot be started. */
+/**
+ * The process id, once the process has started; with `detached`, also its group id. Throws LOCAL_RESOURCE if /bin/sh
+ * cannot be started.
+ */
 export async function startedPid(child: ChildProcess): Promise<number> {
   try {
     await once(child, "spawn");

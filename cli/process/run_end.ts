@@ -1,4 +1,4 @@
-/** What ends a command that would go on: a signal, or `--timeout`. Ends nothing itself. */
+/** Detects when a long-running command should stop: on a signal or at `--timeout`. It stops nothing itself. */
 import type { Context } from "../context.ts";
 import { exitOfSignal, type StopSignal, StopSignals } from "./stop_signals.ts";
 import { sleep } from "../../src/lib/sleep.ts";
@@ -19,22 +19,22 @@ export class RunEnd {
     });
   }
 
-  /** Whether the command is to come to an end. */
+  /** Whether the command should stop. */
   hasCome(): boolean {
     return this.come;
   }
 
-  /** Whether it was a signal that asked for the end. */
+  /** Whether a signal requested the stop. */
   get isSignalled(): boolean {
     return this.signal !== null;
   }
 
-  /** What `work` resolves to; null when the end comes first. */
+  /** The result of `work`, or null if the stop comes first. */
   before<T>(work: Promise<T>): Promise<T | null> {
     return Promise.race([work, this.ended]);
   }
 
-  /** Ends the process as the signal asks, if there was one. */
+  /** If a signal was received, exits with the status for that signal. */
   exitIfSignalled(): void {
     if (this.signal !== null) process.exit(exitOfSignal[this.signal]);
   }

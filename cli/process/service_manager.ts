@@ -1,23 +1,26 @@
-/** Tells the service manager that started this process how the node is, by the protocol of sd_notify(3). Without one it tells nobody. */
+/**
+ * Reports the node's state to the service manager that started this process, using the sd_notify(3) protocol. Does
+ * nothing without a service manager.
+ */
 import type { Environment } from "../context.ts";
 import type { Logger } from "../../src/lib/logger.ts";
 import type { GroupView, NodeService } from "../../src/node/mod.ts";
 import type { Runtime } from "../../src/runtime/runtime.ts";
 import { sendDatagram, type SocketFunctions } from "../../src/runtime/unix_datagram.ts";
 
-/** The only group that there is. */
+/** The group of the `default` space. */
 const group = 0;
 
 export interface ServiceManager {
-  /** Reports from now on when `node` becomes ready, and what it is. */
+  /** Starts reporting the readiness and role of `node`. */
   follow(node: Pick<NodeService, "view" | "onChange">): void;
-  /** Reports that the node ends, and that this may take `withinMs`. */
+  /** Reports that the node is stopping, which may take `withinMs`. */
   stopping(withinMs: number): void;
 }
 
 const nobody: ServiceManager = { follow: () => undefined, stopping: () => undefined };
 
-/** The manager that `env` names; begins to feed its watchdog, where it has one. */
+/** Connects to the manager that `env` names, and starts feeding its watchdog, if it has one. */
 export async function serviceManager(
   { openSocketFunctions }: Pick<Runtime, "openSocketFunctions">,
   env: Environment,
@@ -49,7 +52,7 @@ export async function serviceManager(
         const becomesReady = view.ready && !isReady;
         if (status === told && !becomesReady) return;
         told = status;
-        isReady ||= view.ready; // a manager is told once; what comes later stands in the status
+        isReady ||= view.ready; // readiness is sent once; later changes appear in the status
         tell(becomesReady ? ["READY=1", status] : [status]);
       };
       node.onChange(look);
@@ -61,10 +64,10 @@ export async function serviceManager(
   };
 }
 
-/** How long to wait when the manager has not read what it was told before. Milliseconds. */
+/** The retry delay when the manager has not yet read earlier messages. Milliseconds. */
 const againMs = 100;
 
-/** Sends what it is given, and again what the socket had no room for. */
+/** Sends messages in order, and retries those for which the socket had no room. */
 function inOrder(send: (text: string) => boolean): (lines: readonly string[]) => void {
   const waiting: string[] = [];
   const flush = (): void => {
@@ -84,7 +87,7 @@ function statusText({ role, term, leader, removed, ready }: GroupView): string {
   return ready ? place : `${place}, not ready yet`;
 }
 
-/** Twice as often as is needed, from the event loop: a node that hangs is restarted. */
+/** Feeds the watchdog at twice the required rate from the event loop, so that a hung node is restarted. */
 function feedWatchdog(env: Environment, feed: () => void): void {
   const everyMs = Number(env["WATCHDOG_USEC"] ?? "") / 2000;
   const isForUs = (env["WATCHDOG_PID"] ?? String(process.pid)) === String(process.pid);

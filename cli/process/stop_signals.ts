@@ -1,15 +1,15 @@
-/** The signals that ask a long-running command to end in order. What ending means is the command's affair. */
+/** The signals that request a graceful stop of a long-running command. The command decides how to stop. */
 
-/** The exit status of a process that a signal ended, by the custom of shells. */
+/** The exit status of a process ended by a signal, following the shell convention. */
 export const exitOfSignal = { SIGINT: 130, SIGTERM: 143 } as const;
 
 export type StopSignal = keyof typeof exitOfSignal;
 
 export class StopSignals {
-  /** Resolves with the first signal that counts. A second one ends the process at once. */
+  /** Resolves with the first accepted signal. A second one exits the process immediately. */
   readonly first: Promise<StopSignal>;
 
-  /** `counts` says whether a signal is meant for us now. */
+  /** `counts` decides whether to accept a signal at the time it arrives. */
   constructor(counts: (signal: StopSignal) => boolean = () => true) {
     this.first = new Promise((resolve) => {
       let asked = false;

@@ -1,4 +1,7 @@
-/** Ends a command when `--timeout` is over, as timeout(1) does: like SIGTERM, which every command obeys in order, but with 124. */
+/**
+ * Ends a command when `--timeout` expires, as timeout(1) does: like SIGTERM, which every command handles gracefully,
+ * but with exit status 124.
+ */
 import type { Context } from "../context.ts";
 import { limitBlocking } from "./descriptors.ts";
 import { errorReport } from "../output/error_report.ts";
@@ -7,12 +10,15 @@ import { durationText } from "../../src/lib/duration.ts";
 import { ProaError } from "../../src/lib/errors.ts";
 import { ownTime } from "../../src/lib/own_time.ts";
 
-/** For commands that end by themselves at that time: they can say how far they came. Our own time, in milliseconds. */
+/**
+ * A grace period in which commands that stop at the deadline by themselves can report their progress. Milliseconds, as
+ * measured by {@link ownTime}.
+ */
 const graceMs = 300;
-/** How long an orderly end may take. Milliseconds. */
+/** How long a graceful stop may take. Milliseconds. */
 const endMs = 10_000;
 
-/** Begins to watch the clock, where a time was given. */
+/** Starts the timer if a timeout was given. */
 export function limitTime({ globals, deadline }: Context, json: boolean): void {
   const { timeoutMs } = globals;
   if (timeoutMs === null) return;
@@ -30,6 +36,6 @@ export function limitTime({ globals, deadline }: Context, json: boolean): void {
     setTimeout(() => process.exit(exit), endMs);
     process.emit("SIGTERM", "SIGTERM");
   };
-  // The grace begins when the loop comes to it, however busy it was.
+  // The grace period starts when the event loop runs this timer, however busy the loop was.
   setTimeout(() => void ownTime(graceMs).then(end), Math.max(0, deadline - performance.now()));
 }
