@@ -1,6 +1,6 @@
 /**
- * `npm start` and `npm test` on a machine that has Node.js and npm (or Bun) and nothing else: installs what the
- * lockfile says, then hands over to Bun. Imports only what Node.js brings along, because it runs before the install.
+ * Implements `npm start` and `npm test` on a machine that has only Node.js and npm (or Bun): installs the packages of
+ * the lockfile, then hands over to Bun. Imports only Node.js built-ins, because it runs before the install.
  */
 import { spawn, spawnSync } from "node:child_process";
 import { readFileSync } from "node:fs";
@@ -13,14 +13,14 @@ const root = dirname(dirname(fileURLToPath(import.meta.url)));
 const bun = join(root, "node_modules", "bun", "bin", "bun.exe");
 const binary = join(root, "dist", process.platform === "win32" ? "proa.exe" : "proa");
 /**
- * Much of the time goes into waiting for processes, so more files run side by side than there are processors, those that take
- * longest first; and a busy machine is no failure.
+ * Tests spend much of their time waiting for processes, so more files run in parallel than there are CPUs, slowest
+ * first. The long timeout keeps a busy machine from causing failures.
  */
 const parallel = (perCore) => `--parallel=${perCore * availableParallelism()}`;
 const tests = ["test", "--timings=test/timings.json", "--timeout=60000"];
 /**
- * For everything that a test starts: most of it ends soon, so code has to run ten times as often as usual before it is compiled
- * to a higher degree. That saves a tenth of the processor time.
+ * Most processes that tests start are short-lived, so code must run more often than usual before the JIT
+ * optimizes it. This saves a tenth of the CPU time.
  */
 const seldomCompiled = { BUN_JSC_thresholdForJITAfterWarmUp: "2000", BUN_JSC_thresholdForOptimizeAfterWarmUp: "10000" };
 /** An exception that a node would only log and count fails the test. */
@@ -45,8 +45,8 @@ switch (verb) {
   case "test":
     install();
     build();
-    // Long simulations, broken disks and networks, and builds are for test:long.
-    // Files that share a process load what they test once.
+    // Long simulations, disk and network faults, and builds belong to test:long.
+    // Files that share a process load the code under test only once.
     handOver(
       bun,
       [...tests, parallel(3), "--no-isolate", "--path-ignore-patterns=test/long/**", ...rest],
@@ -62,7 +62,7 @@ switch (verb) {
     fail(`Cannot run ${verb ?? "nothing"}: the verbs are install, page, start, test and test:long`);
 }
 
-/** What nodes serve to browsers, and then the executable, each only where it is out of date. */
+/** Builds the web page and then the executable, each only if it is out of date. */
 function build() {
   buildPage();
   run(bun, ["scripts/build.ts"]);
@@ -72,7 +72,7 @@ function buildPage() {
   run(bun, ["scripts/build_page.ts"]);
 }
 
-/** Installs unless everything is there already, so that a second start costs nothing and works without a network. */
+/** Skips the install if everything is present, so that a second start is fast and works offline. */
 function install() {
   if (!isInstalled()) {
     console.error("proa: installing the packages of package-lock.json");
@@ -84,12 +84,12 @@ function install() {
 
 function installBun() {
   if (bunRuns()) return;
-  // The package puts the executable in place by a script of its own, which npm skips where scripts are switched off.
+  // The package installs the executable with its own script, which npm skips if scripts are disabled.
   run(process.execPath, [join("node_modules", "bun", "install.js")]);
   if (!bunRuns()) fail(`Cannot run ${bun}: the npm package "bun" brings no executable for this machine`);
 }
 
-/** Whether every package that the lockfile names for all platforms is there in its version. */
+/** Whether every non-optional package in the lockfile is installed in the locked version. */
 function isInstalled() {
   const { packages } = readJson("package-lock.json");
   return Object.entries(packages).every(
@@ -102,16 +102,16 @@ function bunRuns() {
   return spawnSync(bun, ["--version"], { stdio: "ignore" }).status === 0;
 }
 
-/** The npm that started us, else the one in PATH (a `.cmd` file on Windows, which only a shell can start). */
+/** Runs the npm that started us, or else the one in PATH (a `.cmd` file on Windows, which needs a shell). */
 function npm(args) {
   const started = process.env.npm_execpath;
   if (started?.endsWith(".js")) run(process.execPath, [started, ...args]);
   else run("npm", args, { shell: process.platform === "win32" });
 }
 
-/** Runs a step to its end; a failing step ends everything with its status. */
+/** Runs a step to completion. If it fails, exits with its status. */
 function run(command, args, options = {}) {
-  // Steps write to stderr: what comes out of stdout belongs to the program that the user asked for.
+  // Steps write to stderr, because stdout belongs to the program that the user asked for.
   const { status, signal, error } = spawnSync(command, args, { cwd: root, stdio: ["ignore", 2, 2], ...options });
   if (error !== undefined) fail(`Cannot run ${command}: ${error.message}`);
   if (signal !== null) process.kill(process.pid, signal);
@@ -119,9 +119,9 @@ function run(command, args, options = {}) {
 }
 
 /**
- * Runs the last step with our terminal, tells it the signals that it does not hear by itself, and ends as it ends.
- * A terminal sends Ctrl-C to the child as well as to us, so there it must not arrive a second time; sent to us alone
- * (by a supervisor, a script) it is passed on, once. `settings` are for its environment, where that does not have them.
+ * Runs the last step on our terminal, forwards the signals that it would not receive otherwise, and exits as it does. A
+ * terminal sends Ctrl-C to both processes, so it must not be forwarded in that case. A signal sent to us alone (by a
+ * supervisor or a script) is forwarded once. `settings` are defaults for the child's environment.
  */
 function handOver(command, args, settings = {}) {
   let child = null;
@@ -130,7 +130,7 @@ function handOver(command, args, settings = {}) {
     if (!told) child.kill(name);
     told = true;
   };
-  // Before there is a child: a signal that arrives while it starts is for it, too.
+  // Installed before the spawn, so that a signal that arrives during startup is forwarded too.
   process.on("SIGTERM", tell);
   for (const name of ["SIGINT", "SIGHUP"]) {
     process.on(name, () => {
@@ -148,8 +148,8 @@ function handOver(command, args, settings = {}) {
 }
 
 /**
- * What changes when the npm that started us is killed, alone or with the shell that it puts between itself and us:
- * neither tells us, and the child would run on for ever. Null where npm did not start us.
+ * Returns a value that changes when the npm that started us is killed, with or without its intermediate shell. Neither
+ * notifies us, and the child would run forever. Null if npm did not start us.
  */
 function ancestors() {
   if (process.env.npm_lifecycle_event === undefined) return null;
@@ -157,13 +157,13 @@ function ancestors() {
   try {
     if (!readFileSync(`/proc/${parent}/cmdline`, "latin1").includes("\0-c\0")) return `${parent}`;
     const fields = readFileSync(`/proc/${parent}/stat`, "latin1").split(") ").at(-1).split(" ");
-    return `${parent} ${fields[1]}`; // of the shell: its parent, npm
+    return `${parent} ${fields[1]}`; // the shell's parent is npm
   } catch {
-    return `${parent}`; // no /proc: there the shell becomes us, and npm is the parent
+    return `${parent}`; // no /proc; on such systems the shell execs us, so npm is the parent
   }
 }
 
-/** The parsed file, or undefined where there is none. */
+/** The parsed file, or undefined if it does not exist. */
 function readJson(path) {
   try {
     return JSON.parse(readFileSync(join(root, path), "utf8"));
