@@ -1,5 +1,5 @@
 /** Reads a directory tree: each file is a key, named by its relative path, with exactly the file's bytes. */
-import { readdirSync, realpathSync, statSync } from "node:fs";
+import { existsSync, lstatSync, readdirSync, realpathSync, statSync } from "node:fs";
 import { join, sep } from "node:path";
 import { fileBytes } from "../input/file_bytes.ts";
 import type { Source } from "./source.ts";
@@ -25,6 +25,13 @@ export function directorySource(directory: string): Source {
       if (isSkippedName(name)) {
         notes.push(`skipped ${key}`);
         continue;
+      }
+      if (!existsSync(join(root, key))) {
+        const status = lstatSync(join(root, key), { throwIfNoEntry: false });
+        throw badFile(
+          key,
+          status === undefined ? "its name is not UTF-8, or it was deleted" : "the symbolic link is broken",
+        );
       }
       const path = realpathSync(join(root, key));
       if (parents.includes(path)) throw badFile(key, "the symbolic link forms a loop");

@@ -12,13 +12,24 @@ export type DocumentForm = "yaml" | "toml" | "properties" | "json";
 
 export const documentBytesMax = 32 * 1024 * 1024;
 
+/** Bytes that suggest another encoding: NUL, the extra characters of Windows-1252, or a UTF-8 sequence. */
+const notLatin1 = /[\0\x80-\x9f]|[\xc2-\xdf][\xa0-\xbf]|[\xe0-\xef][\xa0-\xbf]{2}/;
+
 /** `isPlain`: the document is not checked for being a Kubernetes object. Throws USAGE and TOO_LARGE. */
 export async function readDocument(
   chunks: AsyncIterable<Uint8Array>,
   form: DocumentForm,
   isPlain: boolean,
-): Promise<Flattened> {
-  const text = await wholeText(chunks);
+): Promise<Flattened & { readonly note?: string }> {
+  const bytes = await wholeBytes(chunks);
+  const decoded = decodeText(bytes);
+  if (!decoded.ok) {
+    const latin1 = bytes.toString("latin1");
+    if (form !== "properties" || notLatin1.test(latin1)) throw badDocument(decoded.reason);
+    const note = "the file is not UTF-8, so it was read as ISO-8859-1, as in Java";
+    return { ...(await readProperties(withLineFeeds(latin1))), note };
+  }
+  const text = withLineFeeds(decoded.text).replaceAll("\n\uFEFF", "\n"); // the mark of a file that was appended
   switch (form) {
     case "yaml":
       return (await import("./yaml_pairs.ts")).readYaml(text, !isPlain);
@@ -31,7 +42,7 @@ export async function readDocument(
   }
 }
 
-async function wholeText(chunks: AsyncIterable<Uint8Array>): Promise<string> {
+async function wholeBytes(chunks: AsyncIterable<Uint8Array>): Promise<Buffer> {
   const parts: Uint8Array[] = [];
   let bytes = 0;
   for await (const chunk of chunks) {
@@ -42,9 +53,7 @@ async function wholeText(chunks: AsyncIterable<Uint8Array>): Promise<string> {
       hint: "split it, or use JSON lines or CSV, which have no limit",
     });
   }
-  const decoded = decodeText(Buffer.concat(parts));
-  if (!decoded.ok) throw badDocument(decoded.reason);
-  return withLineFeeds(decoded.text).replaceAll("\n\uFEFF", "\n"); // the mark of a file that was appended
+  return Buffer.concat(parts);
 }
 
 function readNestedJson(text: string): Flattened {
@@ -55,10 +64,25 @@ function readNestedJson(text: string): Flattened {
   return flatten(parseKeepingDigits(text));
 }
 
+const tomlTime = /(?:\d{4}-\d\d-\d\d[T ])?\d\d:\d\d:\d\d(?:\.\d+)?(?:Z|[+-]\d\d:\d\d)?/gi;
+
 async function readToml(text: string): Promise<Flattened> {
-  const { parse, TomlError } = await import("smol-toml");
+  const { parse, TomlDate, TomlError } = await import("smol-toml");
+  // The parser truncates times to milliseconds, so finer times are looked up in the text.
+  const spellings = new Map<string, readonly string[]>();
+  for (const time of new Set(text.match(tomlTime))) {
+    const date = new TomlDate(time);
+    if (date.isValid()) spellings.set(date.toISOString(), [...(spellings.get(date.toISOString()) ?? []), time]);
+  }
+  const timeText = (date: Date): string => {
+    const all = spellings.get(date.toISOString()) ?? [];
+    const precise = all.find((time) => /\.\d{4}/.test(time));
+    if (precise !== undefined && all.length > 1)
+      throw badDocument(`the times ${all.join(" and ")} differ by less than a millisecond; put quotes around them`);
+    return precise ?? date.toISOString().replace(".000", "");
+  };
   try {
-    return flatten(withLiterals(parse(text, { integersAsBigInt: true })));
+    return flatten(withLiterals(parse(text, { integersAsBigInt: true }), timeText));
   } catch (error) {
     if (!(error instanceof TomlError)) throw error;
     throw badLine(
@@ -69,8 +93,8 @@ async function readToml(text: string): Promise<Flattened> {
   }
 }
 
-function withLiterals(value: unknown): unknown {
-  if (value instanceof Date) return new Literal(value.toISOString().replace(".000", ""));
+function withLiterals(value: unknown, timeText: (date: Date) => string): unknown {
+  if (value instanceof Date) return new Literal(timeText(value));
   if (typeof value === "bigint") return new Literal(String(value));
   if (typeof value === "number")
     return new Literal(
@@ -79,15 +103,21 @@ function withLiterals(value: unknown): unknown {
         .replace("Infinity", "inf")
         .toLowerCase(),
     );
-  if (Array.isArray(value)) return value.map(withLiterals);
-  return isRecord(value) ? new Map(Object.entries(value).map(([name, member]) => [name, withLiterals(member)])) : value;
+  if (Array.isArray(value)) return value.map((element) => withLiterals(element, timeText));
+  return isRecord(value)
+    ? new Map(Object.entries(value).map(([name, member]) => [name, withLiterals(member, timeText)]))
+    : value;
 }
 
 async function readProperties(text: string): Promise<Flattened> {
   const { default: properties } = await import("dot-properties");
   const pairs: Pair[] = [];
   let [line, counted] = [1, 0];
+  // Spring separates the documents of profiles by #---. Merging them would give every key the last profile's value.
+  const documentOf = new Map<string, number>();
+  let document = 0;
   for (const node of properties.parseLines(text, true)) {
+    if (node instanceof properties.Comment && /^[#!]---\s*$/.test(node.comment)) document++;
     if (!(node instanceof properties.Pair)) continue;
     const [start, , , end] = node.range;
     line += text.slice(counted, start).split("\n").length - 1;
@@ -95,6 +125,9 @@ async function readProperties(text: string): Promise<Flattened> {
     // Java rejects a malformed \u escape; the parser would drop its backslash.
     if (/\\u(?![0-9a-fA-F]{4})/.test(text.slice(start, end).replaceAll("\\\\", "")))
       throw badLine(line, "\\u must be followed by four hexadecimal digits", "write a backslash twice");
+    if ((documentOf.get(node.key) ?? document) !== document)
+      throw badLine(line, `a later document, after #---, sets ${node.key} again`, "import one document at a time");
+    documentOf.set(node.key, document);
     pairs.push(pairOf({ key: node.key, value: node.value }, line));
   }
   return { pairs, nulls: [] };

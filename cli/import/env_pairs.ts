@@ -11,7 +11,7 @@ import { utf8Text } from "../../src/client/keys/key_text.ts";
 import { notUtf8 } from "../../src/lib/text_encoding.ts";
 
 export const envName = /^[A-Za-z_][A-Za-z0-9_.-]*$/;
-const assignment = /^\s*(?:export\s+)?([A-Za-z_][A-Za-z0-9_.-]*)\s*=[ \t]*(.*)$/s;
+const assignment = /^\s*(?:export\s+)?(\w[\w.-]*)\s*=([ \t]*)(.*)$/s;
 
 /** The longest value with quotes around it, over all its lines. Characters. */
 const valueLengthMax = 4 * 1024 * 1024;
@@ -47,12 +47,14 @@ export class EnvReader {
       return text.includes(this.open.quote) ? this.closed(this.open) : null;
     }
     if (/^\s*(?:#|$)/.test(text)) return null;
-    const [, name, value = ""] = assignment.exec(text) ?? [];
+    const [, name, gap, rest = ""] = assignment.exec(text) ?? [];
+    const isComment = gap === "" ? /^#(?:\s|$)/.test(rest) : rest.startsWith("#"); // COLOR=#fff has a value, as in a shell
+    const value = isComment ? "" : rest;
     if (name === undefined) throw badLine(number, "it is not NAME=VALUE", "a comment begins with #");
     const quote = /^["'`]/.exec(value)?.[0] ?? "";
     if (quote === "" && /;\s*export\s+\w+=/.test(value))
       throw badLine(number, "it sets several variables", "put each variable on its own line");
-    if (this.isGuess && isAmbiguous(name, value))
+    if (this.isGuess && isAmbiguous(name, rest))
       throw badLine(
         number,
         "its value depends on the format",
@@ -74,11 +76,7 @@ export class EnvReader {
     if (open.quote === "") {
       const continues = text.startsWith("-----BEGIN ") ? !text.includes("-----END ") : /^[^#]*[\s,]\\$/.test(text);
       this.open = continues ? open : null;
-      const value = text
-        .replaceAll("\\\n", "")
-        .replace(/(?:^|\s)#.*$/, "")
-        .trimEnd();
-      return continues ? null : pairOf({ key: name, value }, line);
+      return continues ? null : pairOf({ key: name, value: withoutComment(text.replaceAll("\\\n", ""), line) }, line);
     }
     const end = closingQuote(text, open.quote);
     this.open = end === -1 ? open : null;
@@ -103,6 +101,14 @@ export class EnvReader {
       line,
     );
   }
+}
+
+function withoutComment(text: string, line: number): string {
+  const start = /\s#.*$/.exec(text)?.index ?? text.length;
+  const [value, comment] = [text.slice(0, start), text.slice(start)];
+  if (value.split('"').length % 2 === 0 && comment.includes('"'))
+    throw badLine(line, "a # inside quotes would begin a comment", "put single quotes around the whole value");
+  return value.trimEnd();
 }
 
 /** How shells write a single quote inside single quotes. */

@@ -9,7 +9,7 @@ import { isRecord, readJson, repeatedName } from "../../src/lib/json.ts";
 import type { JsonReading } from "../../src/lib/json.ts";
 import { base64Decode } from "../../src/client/keys/key_text.ts";
 import { decodeText, notUtf8 } from "../../src/lib/text_encoding.ts";
-import { Base64Guard } from "./base64_guard.ts";
+import { Base64Evidence, Base64Guard } from "./base64_guard.ts";
 
 export type JsonForm = "proa" | "etcd" | "consul" | "json";
 
@@ -30,6 +30,8 @@ export class JsonReader {
   /** Whether a nested object became a single value. */
   hasNested = false;
   private readonly guard = new Base64Guard();
+  /** Covers JSON lines with only a key and a value. They are proa's own format, so they are never rejected. */
+  private readonly lineValues = new Base64Evidence();
   /** What the latest piece was. */
   form: JsonForm;
   /** Keys of etcdctl before the first that has a value: if none has, they were asked for without their values. */
@@ -42,12 +44,20 @@ export class JsonReader {
     this.form = from ?? "proa";
   }
 
+  /** Whether the lines so far may be a Consul export without `flags`. */
+  get looksEncoded(): boolean {
+    return this.lineValues.isLikely;
+  }
+
   /** The pairs up to `piece`, in their order; its own may follow with the next one. Throws USAGE. */
   push(piece: JsonPiece): readonly Pair[] {
     const { latest } = this;
     const value = objectOf(piece);
     const read = this.read(value, piece);
-    const isAmbiguous = this.from === null && this.form === "proa" && piece.place === "element";
+    const isGuess = this.from === null && this.form === "proa";
+    const isAmbiguous = isGuess && piece.place === "element";
+    if (isGuess && !isAmbiguous && this.lineValues.isPossible && "value" in value && Object.keys(value).length === 2)
+      for (const pair of read) this.lineValues.add(pair);
     const pairs = isAmbiguous ? read.flatMap((pair) => this.guard.push(pair)) : [...this.guard.finish(), ...read];
     if (this.latest !== latest || latest === nothing || pairs.length === 0) return pairs;
     this.latest = nothing;

@@ -34,7 +34,8 @@ export function pairOf(fields: Fields, line: number): Pair {
     throw badLine(
       line,
       `there is no field ${JSON.stringify(unknown)}`,
-      `the allowed fields are ${knownFields}; see proa help kv import`,
+      `a record has the fields ${knownFields}; make records with jq -c '.[] | {key: .NAME, value: .NAME}', ` +
+        "or pass --from json to make each name of an object a key",
     );
   }
   for (const name of ["key", "value"]) {

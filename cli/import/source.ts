@@ -6,12 +6,13 @@ import { JsonSplitter } from "./json_splitter.ts";
 import type { JsonPiece } from "./json_splitter.ts";
 import { badLine } from "./pair.ts";
 import type { Pair } from "./pair.ts";
-import { layoutOf } from "./table_layout.ts";
+import { layoutOf, likelyCells } from "./table_layout.ts";
 import type { ColumnNames, Separator, TableLayout } from "./table_layout.ts";
 import { ignoredColumns, pairsOfTable } from "./table_pairs.ts";
 import { linesIn } from "../input/line_reader.ts";
 import { textIn } from "../input/text_chunks.ts";
 import { ProaError } from "../../src/lib/errors.ts";
+import { quoteWord } from "../../src/lib/shell_quote.ts";
 import { notUtf8 } from "../../src/lib/text_encoding.ts";
 import { readDocument, type DocumentForm } from "./documents.ts";
 
@@ -81,7 +82,9 @@ export async function sourceOf(chunks: Chunks, named: Form | null, options: Sour
   if (layout !== null) return tableSource(all, layout, from !== null);
   if (first.includes("\uFFFD"))
     throw badLine(text.split("\n").findIndex((line) => line.includes("\uFFFD")) + 1, `it ${notUtf8}`);
-  throw unknownForm(first, from);
+  throw from !== null || isTable || options.keyColumn !== undefined
+    ? noKeyColumn(first, from, options)
+    : unknownForm(first);
 }
 
 /** The format that a file name implies. JSON and tables are recognized by their content. */
@@ -101,8 +104,8 @@ function isToml(lines: readonly string[]): boolean {
 }
 
 async function documentSource(chunks: Chunks, form: DocumentForm, isPlain: boolean): Promise<Source> {
-  const { pairs, nulls } = await readDocument(chunks, form, isPlain);
-  return { form, titleLines: 0, notes: nullNotes(nulls), pairs: () => [pairs] };
+  const { pairs, nulls, note } = await readDocument(chunks, form, isPlain);
+  return { form, titleLines: 0, notes: note === undefined ? nullNotes(nulls) : [note], pairs: () => [pairs] };
 }
 
 function tableSource(chunks: Chunks, layout: TableLayout, isNamed: boolean): Source {
@@ -138,7 +141,8 @@ class JsonSource implements Source {
   }
 
   get notes(): readonly string[] {
-    return nullNotes(this.reader.nulls);
+    const encoded = "warning: all values look like base64, and were not decoded; --from consul decodes them";
+    return [...nullNotes(this.reader.nulls), ...(this.reader.looksEncoded ? [encoded] : [])];
   }
 
   get exportPrefix(): Uint8Array {
@@ -180,17 +184,25 @@ const remedies: readonly (readonly [RegExp, string])[] = [
   [/^</, "it is an HTML page, possibly an error page"],
 ];
 
-function unknownForm(first: string, from: Form | null): ProaError {
+const addHeader = "for a table without a header: (echo key,value; cat FILE) | proa kv import";
+
+function noKeyColumn(first: string, from: Form | null, { keyColumn = "key" }: ColumnNames): ProaError {
+  const line = first.slice(0, 200);
+  const [key = "", value] = likelyCells(line, separatorsOf(from));
+  const advice =
+    value === undefined
+      ? `a header names the columns, such as key and value, with ${from === "tsv" ? "tabs" : "commas or semicolons"} between`
+      : `select the columns, as in --key-column ${quoteWord(key)} --value-column ${quoteWord(value)}`;
+  return new ProaError("USAGE", `Cannot import the table: no column of its first lines is called ${keyColumn}`, {
+    hint: `it begins with ${JSON.stringify(line)}; ${advice}; ${addHeader}`,
+  });
+}
+
+function unknownForm(first: string): ProaError {
   const shown = JSON.stringify(first.slice(0, 40));
-  if (from !== null) {
-    return new ProaError("USAGE", `Cannot import the table: no column of its first lines is called key`, {
-      hint: `it begins with ${shown}; a header names the columns, such as key and value, with ${from === "tsv" ? "tabs" : "commas or semicolons"} between; --key-column and --value-column select other names`,
-    });
-  }
   const hint =
     remedies.find(([form]) => form.test(first))?.[1] ??
-    "specify the format with --from, or the columns of a table with --key-column and --value-column; for a table " +
-      "without a header: (echo key,value; cat FILE) | proa kv import";
+    `specify the format with --from, or the columns of a table with --key-column and --value-column; ${addHeader}`;
   return new ProaError(
     "USAGE",
     `Cannot import line 1: it is not a JSON object, a table header or NAME=VALUE: ${shown}`,

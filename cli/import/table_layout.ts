@@ -23,7 +23,7 @@ export interface ColumnNames {
   readonly valueColumn?: string | undefined;
 }
 
-const keyAliases = ["name", "setting", "variable", "property", "parameter", "path"];
+const keyAliases = ["name", "setting", "variable", "variable_name", "property", "parameter", "path"];
 const valueAliases = ["val", "content", "data"];
 
 /** The layout of a table that begins with `head`; null if no line names a key column. */
@@ -47,6 +47,12 @@ export function layoutOf(
   return null;
 }
 
+/** The cells of a line without their quotes, split by the separator that gives the most cells. */
+export function likelyCells(line: string, allowed: readonly Separator[] = separators): readonly string[] {
+  const [cells = []] = allowed.map((separator) => cellsOf(line, separator)).sort((a, b) => b.length - a.length);
+  return cells.map(unquoted);
+}
+
 function cellsOf(line: string, separator: Separator): readonly string[] {
   const masked = line.replace(/"[^"]*"/g, (quoted) => quoted.replaceAll(separator, "\0"));
   return masked.split(separator).map((cell) => cell.replaceAll("\0", separator));
@@ -59,8 +65,15 @@ function withRoles(columns: readonly string[], { keyColumn, valueColumn }: Colum
     const [only = role, other] = aliases.filter((alias) => columns.includes(alias));
     return other !== undefined || columns.includes(role) || columns.includes(`${role}_b64`) ? role : only;
   };
-  const value = find("value", valueColumn, valueAliases);
-  const key = find("key", keyColumn, columns.includes(value) ? keyAliases : []);
+  // Names such as config_key and config_value count only as a pair, so that a row of data is not taken for a header.
+  const partners = (name: string): readonly string[] =>
+    /.value$/.test(name) ? ["key", "name"].map((word) => name.replace(/value$/, word)) : [];
+  const paired = columns.filter((name) => partners(name).some((partner) => columns.includes(partner)));
+  const value = find("value", valueColumn, [
+    ...valueAliases,
+    ...(columns.some((name) => valueAliases.includes(name)) ? [] : paired),
+  ]);
+  const key = find("key", keyColumn, columns.includes(value) ? [...new Set([...keyAliases, ...partners(value)])] : []);
   return columns.map((name) => {
     if (name === key || name === value) return name === key ? "key" : "value";
     return name === "key" || name === "value" ? `(${name})` : name;
@@ -69,10 +82,12 @@ function withRoles(columns: readonly string[], { keyColumn, valueColumn }: Colum
 
 /** `KEY `, `"Key"` and `if absent` are the names that they look like. */
 export function nameOf(cell: string): string {
+  return unquoted(cell).toLowerCase().replace(/[ -]/g, "_");
+}
+
+function unquoted(cell: string): string {
   return cell
     .trim()
     .replace(/^"(.*)"$/s, "$1")
-    .trim()
-    .toLowerCase()
-    .replace(/[ -]/g, "_");
+    .trim();
 }

@@ -83,8 +83,9 @@ function checkColumns(columns: readonly string[], line: number): void {
   if (unknown !== undefined) throw badLine(line, `there is no column ${JSON.stringify(unknown)}`, hint);
   const repeated = columns.find((name, at) => isKnownField(name) && columns.indexOf(name) !== at);
   if (repeated !== undefined) throw badLine(line, `the column ${repeated} appears twice`, hint);
-  if (!columns.some((name) => name === "value" || name === "value_b64"))
-    throw badLine(line, "no column is called value", hint);
+  if (columns.some((name) => name === "value" || name === "value_b64")) return;
+  const others = ignoredColumns(columns).join(", ").replace("(value)", "value");
+  throw badLine(line, "it has no value column", others === "" ? hint : `--value-column selects one of ${others}`);
 }
 
 const quotesHint = "end a quoted field with a quote, and double any quotes inside it";

@@ -29,6 +29,17 @@ test("each format is read by its own rules", async () => {
     ["-", "apiVersion: v1\nkind: Secret\ndata:\n  k: S8O2bG4=", "k=Köln"],
     [".env.local", "k=`one #two`\nq='it'\\''s'\nl=a \\\nb", "k=one #two", "q=it's", "l=a b"],
     [".env", "K=-----BEGIN X-----\nYQ==\n-----END X-----", "K=-----BEGIN X-----\nYQ==\n-----END X-----"],
+    [".env", 'COLOR=#fff\nA= #c\nB=# c\n2FA=x #c\nW=5" # inches', "COLOR=#fff", "A=", "B=", "2FA=x", 'W=5"'],
+    ["a.properties", "a=1\n#---\nb=2", "a=1", "b=2"],
+    [
+      "a.toml",
+      "a = 2024-01-02 03:04:05.000678Z\nb = [03:04:05.1239]",
+      "a=2024-01-02 03:04:05.000678Z",
+      'b=["03:04:05.1239"]',
+    ],
+    ["a.csv", "Config Key,Config Value,Owner Name\na,1,x", "a=1"],
+    ["a.csv", "option_id,option_name,option_value\n7,a,1", "a=1"],
+    ["a.tsv", "Variable_name\tValue\na\t1", "a=1"],
     ["-", "# nothing yet\n"],
     ["a.csv", '"Note, long",Name,Value\nx,a,1', "a=1"],
     ["-", '[{"key":"a","value":"true"},{"key":"b","value":"8080"},{"key":"c","value":null}]', "a=true", "b=8080"],
@@ -56,9 +67,33 @@ test("ambiguous or malformed input is rejected with its cause", async () => {
     ["a.yaml", "a/b: 1\na: {b: 2}", 'two entries give the key "a/b"'],
     ["a.properties", "```\na=1\n```", "Markdown code fence"],
     ["a.toml", "a = 1\nb = x", "line 2: "],
+    ["a.toml", "a = 03:04:05.1231\nb = 03:04:05.1232", "differ by less than a millisecond"],
+    [".env", 'J={"a": "b #c"}', "# inside quotes"],
+    ["a.properties", "port=8080\n#---\non-profile=prod\nport=80", "line 4: a later document"],
+    ["a.csv", "Schlüssel;Mein Wert\na;1", "--key-column 'Schlüssel' --value-column 'Mein Wert'"],
+    ["a.csv", "api_key,secret_value\nb,2", "no column"],
+    ["a.csv", "key,dev,prod\na,1,2", "--value-column selects one of dev, prod"],
+    ["-", '{"key":"a","secret":"b"}', "--from json"],
   ] as const)
     expect(await importedFrom(content, null, { file })).toContain(cause);
 });
+
+test("a note says how doubtful input was read", () =>
+  inTempDirectory(async (directory) => {
+    const read = async (name: string, content: string): Promise<string> => {
+      const file = join(directory, name);
+      writeFileSync(file, content, "latin1");
+      const source = await sourceOf(readTextChunks(file), null, { file });
+      const values = [];
+      for await (const pairs of source.pairs()) values.push(...pairs.map(({ command }) => Buffer.from(command.value)));
+      return [...values, ...(source.notes ?? [])].join("|");
+    };
+    expect(await read("a.properties", "a=K\xf6ln")).toMatch(/^Köln\|.*ISO-8859-1/);
+    for (const damaged of ["a=\x80", "a=K\xc3\xb6ln\nb=K\xf6ln"])
+      expect(await read("a.properties", damaged).catch(String)).toContain("is not UTF-8");
+    expect(await read("a.jsonl", '{"key":"a","value":"ODA4MA=="}')).toMatch(/^ODA4MA==\|.*--from consul/);
+    expect(await read("a.jsonl", '{"key":"a","value":"ODA4MA=="}\n{"key":"b","value":"b"}')).toBe("ODA4MA==|b");
+  }));
 
 test(".env agrees with the runtime's parser on import, and with the shell on export", async () => {
   const text = "A=1 # c\nexport B='x\ny'\nC=\"a\\nb\"\nD=`'\"`\nE = e \nF=\n";
@@ -76,6 +111,8 @@ test("a directory import follows the links of a Kubernetes volume, but no link t
     writeFileSync(join(volume, "..data/a"), "1");
     symlinkSync("..data/a", join(volume, "a"));
     expect(directorySource(volume).notes).toEqual(["skipped ..data"]);
+    symlinkSync("missing", join(volume, "z"));
+    expect(() => directorySource(volume)).toThrow("Cannot import z: the symbolic link is broken");
     symlinkSync("..", join(volume, "out"));
     expect(() => directorySource(volume)).toThrow("leads outside");
   }));
