@@ -63,6 +63,9 @@ export async function sourceOf(chunks: Chunks, named: Form | null, options: Sour
   const lines = text.split(/[\r\n]+/).filter((line) => !/^\s*(?:#|$)/.test(line));
   const [first = ""] = lines;
   if (first.startsWith("```")) throw badLine(1, "the input is in a Markdown code fence", "remove the lines with ```");
+  const hasTableName = /\.[ct]sv$/i.test(file);
+  const titled = named === null && hasTableName ? layoutOf(text, undefined, options) : null;
+  if (titled !== null) return tableSource(all, titled, false); // its title may look like another format
   const from = named ?? formOfName(file) ?? (isToml(lines) ? "toml" : null);
   if (from === "yaml" || from === "toml" || from === "properties") return documentSource(all, from, flatten);
   if (from === null ? /^\s*(?:[[{]|$)/.test(text) : isJsonForm(from)) {
@@ -75,8 +78,7 @@ export async function sourceOf(chunks: Chunks, named: Form | null, options: Sour
   const layout = layoutOf(text, separatorsOf(from), options);
   // A title above a table may look like YAML, and an indented line of YAML may look like a header.
   const isTable =
-    /\.[ct]sv$/i.test(file) ||
-    (layout !== null && first !== "---" && !/^(?:\s|[^\r\n]*: )/.test(text.slice(layout.start)));
+    hasTableName || (layout !== null && first !== "---" && !/^(?:\s|[^\r\n]*: )/.test(text.slice(layout.start)));
   const isErrorText = /^(?:error|fatal|proa|curl): /i.test(first); // of the program at the other end of the pipe
   if (from === null && yamlStart.test(first) && !isTable && !isErrorText) return documentSource(all, "yaml", flatten);
   if (layout !== null) return tableSource(all, layout, from !== null);

@@ -39,6 +39,8 @@ test("each format is read by its own rules", async () => {
     ],
     ["a.csv", "Config Key,Config Value,Owner Name\na,1,x", "a=1"],
     ["a.csv", "option_id,option_name,option_value\n7,a,1", "a=1"],
+    ["a.csv", "[prod]\nkey,value\na,1", "a=1"],
+    ["a.csv", "stage=prod\nkey,value\na,1", "a=1"],
     ["a.tsv", "Variable_name\tValue\na\t1", "a=1"],
     ["-", "# nothing yet\n"],
     ["a.csv", '"Note, long",Name,Value\nx,a,1', "a=1"],
