@@ -152,6 +152,35 @@ test("proa run passes keys as variables, and restarts the program for a valid ch
     expect([(await ended)[0], output.match(/^with /gm)?.length]).toEqual([143, 2]);
   }));
 
+test.skipIf(noTerminal !== null)(`proa run lets the program use the terminal${leftOut(noTerminal)}`, () =>
+  onNode(async ({ client, sh }) => {
+    await client.put("app/a", "prompt");
+    const line = "proa run --prefix app/ -- sh -c 'echo \\$A > /dev/tty; exit 3'";
+    expect(await sh(`script -qec "${line}" /dev/null </dev/null`)).toBe("prompt\r\nexit 3");
+  }),
+);
+
+const noPs = missing(["ps"]);
+
+test.skipIf(noPs !== null)(`suspending proa run --restart suspends the program${leftOut(noPs)}`, () =>
+  onNode(async ({ env, sh }) => {
+    const program = ["sh", "-c", "echo $$; exec sleep 60"];
+    const child = spawn(binary, ["run", "--prefix", "app/", "--restart", "--", ...program], { env });
+    const ended = once(child, "close");
+    try {
+      const pids = `${String(child.pid)},${String((await once(child.stdout, "data"))[0]).trim()}`;
+      const stopped = async () => (await sh(`ps -o stat= -p ${pids}`)).match(/T/g)?.length ?? 0;
+      child.kill("SIGTSTP");
+      await until("both have stopped", async () => (await stopped()) === 2);
+      child.kill("SIGCONT");
+      await until("both run", async () => (await stopped()) === 0);
+    } finally {
+      child.kill("SIGKILL");
+    }
+    await ended;
+  }),
+);
+
 test.skipIf(noTerminal !== null)(`proa shell runs commands from a terminal or a script${leftOut(noTerminal)}`, () =>
   onNode(async ({ sh }) => {
     expect(await sh(`printf 'put a "1 2"\\nget a\\nquit\\n' | script -qec 'proa shell' /dev/null`)).toContain(

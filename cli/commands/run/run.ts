@@ -1,5 +1,6 @@
-/** Implements `proa run`. At most one instance of the program runs at a time, and none outlives proa. */
+/** Implements `proa run`. At most one instance of the program runs at a time. */
 import { constants } from "node:os";
+import { isatty } from "node:tty";
 import { isDeepStrictEqual } from "node:util";
 import { libraryClient } from "../../client/library.ts";
 import type { Context } from "../../context.ts";
@@ -8,6 +9,7 @@ import { usageError } from "../../parser/usage_error.ts";
 import { HandlerProcesses } from "../../process/handler_processes.ts";
 import { shellLine } from "../../process/process_group.ts";
 import { inheritedEnvironment } from "../../process/proxy_variables.ts";
+import { ForegroundProcess } from "./foreground_process.ts";
 import { variablesOf, type Naming } from "./variables.ts";
 import { mirror } from "../../../src/client/watch/mirror.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
@@ -42,13 +44,27 @@ export async function runWithKeys(request: RunRequest, context: Context): Promis
     if (Buffer.byteLength(all.join()) <= environmentBytesMax) return Object.fromEntries(all);
     throw new ProaError("TOO_LARGE", `The variables have more than ${environmentBytesMax} bytes in total`);
   };
-  const program = new Program(request, current, await HandlerProcesses.start(""), context);
+  // A restart must stop the program's children too, which takes a separate group. Such a group has no terminal.
+  const processes = isatty(0) && !request.restart ? new ForegroundProcess() : await isolatedProcesses();
+  const program = new Program(request, current, processes, context);
   const follow = async (source: (typeof sources)[number]): Promise<void> => {
     for await (source.items of source.states) program.onChange();
   };
   if (request.restart) Promise.all(sources.map(follow)).catch((error: unknown) => program.fail(error));
   else client.close();
   process.exit(await program.run());
+}
+
+/** Ctrl-Z does not reach a separate group, whose program would otherwise keep reading the shell's input. */
+async function isolatedProcesses(): Promise<HandlerProcesses> {
+  const processes = await HandlerProcesses.start("");
+  if (process.platform === "win32") return processes;
+  process.on("SIGTSTP", () => {
+    processes.signal("SIGSTOP");
+    process.kill(process.pid, "SIGSTOP");
+  });
+  process.on("SIGCONT", () => processes.signal("SIGCONT"));
+  return processes;
 }
 
 function checkedPrefixes({ cmd, prefix, envPrefix = "" }: RunRequest): readonly string[] {
@@ -70,7 +86,7 @@ class Program {
   constructor(
     private readonly request: RunRequest,
     private readonly current: () => Variables,
-    private readonly processes: HandlerProcesses,
+    private readonly processes: HandlerProcesses | ForegroundProcess,
     private readonly context: Context,
   ) {
     this.variables = current();
