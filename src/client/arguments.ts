@@ -2,12 +2,13 @@
 import { nearest } from "../lib/suggestion.ts";
 import { invalidCall } from "./outcomes.ts";
 
-/** A `typeof` name, a list of allowed strings, or "checked" for a value that its consumer checks. */
-type FieldType = "boolean" | "number" | "string" | "function" | "object" | "array" | "checked" | readonly string[];
+/** A `typeof` name, "array", "signal", a list of allowed strings, or "checked" for a value that its consumer checks. */
+type FieldType =
+  "boolean" | "number" | "string" | "function" | "object" | "array" | "signal" | "checked" | readonly string[];
 export type Shape = Readonly<Record<string, FieldType>>;
 
 /** Every call accepts `consistency`, so that one options object can serve reads and writes. */
-const call = { timeoutMs: "number", signal: "object", consistency: ["linearizable", "lease", "stale"] } as const;
+const call = { timeoutMs: "number", signal: "signal", consistency: ["linearizable", "lease", "stale"] } as const;
 
 /** The options of each kind of call. */
 export const shapes = {
@@ -52,6 +53,9 @@ export function checkFields(value: unknown, shape: Shape, what: string): void {
     if (typeof type !== "string") {
       if (!type.some((word) => word === field))
         throw invalidCall(`Invalid ${what}: ${name} must be one of ${type.join(", ")}`);
+    } else if (type === "signal") {
+      if (field !== null && typeof (field as Partial<AbortSignal>).addEventListener !== "function")
+        throw invalidCall(`Invalid ${what}: ${name} must be an AbortSignal, got ${typeName(field)}`);
     } else if (type === "array" ? !Array.isArray(field) : typeof field !== type) {
       throw invalidCall(`Invalid ${what}: ${name} must be of type ${type}, got ${typeName(field)}`);
     }
@@ -79,7 +83,7 @@ function unknownField(name: string, known: readonly string[], what: string): Err
 }
 
 /** Unlike `typeof`, distinguishes null, arrays, promises and other built-in classes from plain objects. */
-function typeName(value: unknown): string {
+export function typeName(value: unknown): string {
   if (typeof value !== "object") return typeof value;
   if (value === null) return "null";
   const tag = Object.prototype.toString.call(value);

@@ -52,7 +52,7 @@ import { stateThenChanges } from "./watch/initial_state.ts";
 import { watchRange } from "./watch/watch.ts";
 import type { WatchedRevision } from "./watch/watch.ts";
 import { checkFields, shapes, wrongType } from "./arguments.ts";
-import { counterSum, Updater } from "./keys/update.ts";
+import { Updater } from "./keys/update.ts";
 import { Election } from "./leases/election.ts";
 import { type Schema, textCodec } from "./views/codec.ts";
 import { type Update, View } from "./views/view.ts";
@@ -246,15 +246,7 @@ export class Client {
   incr(key: Bytes, by: bigint, options?: CallOptions): Promise<bigint>;
   async incr(key: Bytes, by: number | bigint = 1, options: CallOptions = {}): Promise<number | bigint> {
     if (typeof by !== "bigint" && !Number.isSafeInteger(by)) throw wrongType("increment", "an integer", by);
-    const bytes = bytesOf(key);
-    return this.updater.update(
-      bytes,
-      (found) => {
-        const value = counterSum(bytes, found, by);
-        return Promise.resolve({ text: String(value), value });
-      },
-      options,
-    );
+    return this.updater.add(bytesOf(key), { by }, options);
   }
 
   /** Returns the store's current revision, by a linearizable read. */

@@ -70,6 +70,17 @@ test("a wrong type or a misspelt condition is named, and nothing is written", ()
       [() => client.txn({ if: [{ key: "a", exists: false, value: "1" }], then }), "exactly one of"],
       [() => client.txn({ then: [{ delete: "a", ifRevision: 3 }] } as never), 'unknown field "ifRevision"'],
       [() => client.json().put("a", { b: NaN }), "b: JSON cannot hold NaN"],
+      [() => client.json().put("a", { b: new Error() }), "b: JSON cannot hold a value of type Error"],
+      [() => client.json().put("a", [new Float32Array(1)]), "type Float32Array"],
+      [() => client.put("a", "", { signal: new AbortController() } as never), "signal must be an AbortSignal"],
+      [
+        () =>
+          client
+            .prefix("a")
+            .entries({ keysOnly: true } as never)
+            .next(),
+        'unknown field "keysOnly"',
+      ],
       [() => client.update("a", () => 1 as never), "expected a string"],
     ] as const)
       expect(await failure(call())).toContain(message);
@@ -109,6 +120,19 @@ test("concurrent updates and increments each count once, and keep the lease", ()
     expect(await client.incr("app/big", 2n ** 62n)).toBe(2n ** 62n);
     expect(await failure(client.incr("app/big"))).toContain("pass a bigint");
     expect(await failure(client.incr("app/big", 2n ** 62n))).toContain("more than 64 bits");
+  }));
+
+test("a burst of increments shares writes, and an invalid one fails alone", () =>
+  withClients("writer", async (client) => {
+    const view = client.prefix("app/").json(z.number().min(0));
+    const invalid = failure(view.incr("n", -5000));
+    const sums = await Promise.all(
+      Array.from({ length: 2000 }, (_, at) => (at % 2 ? view.incr("n") : client.incr("app/n"))),
+    );
+    expect(await invalid).toContain("Invalid value of app/n");
+    expect(new Set(sums).size).toBe(2000);
+    const counter = await client.get("app/n");
+    expect([counter?.text, counter?.version]).toEqual(["2000", 1]);
   }));
 
 test("an observer sees each leader of an election", () =>

@@ -1,4 +1,5 @@
 /** Read-modify-write by compare-and-set, and the arithmetic of counters. */
+import { assert } from "../../lib/assert.ts";
 import type { Timers } from "../../lib/deadlines.ts";
 import { checkFields, shapes } from "../arguments.ts";
 import type { CallOptions } from "../calls.ts";
@@ -11,9 +12,24 @@ import type { KeyValue } from "./key_value.ts";
 /** Computes the text to store (null: leave the key unchanged) and the result of the update. */
 type Change<T> = (found: KeyValue | null) => Promise<{ readonly text: string | null; readonly value: T }>;
 
+interface Increment {
+  readonly by: number | bigint;
+  /** Rejects a sum that must not be written. */
+  readonly check?: (text: string) => Promise<unknown>;
+}
+
+type Sum = PromiseSettledResult<number | bigint>;
+
+/** Increments that wait for their turn, and are then written together. */
+interface Burst {
+  readonly increments: Increment[];
+  readonly sums: Promise<readonly Sum[]>;
+}
+
 export class Updater {
   /** The last queued update of each key. A client's own updates of a key take turns instead of conflicting. */
   private readonly queues = new Map<string, Promise<unknown>>();
+  private readonly bursts = new Map<string, Burst>();
 
   constructor(
     private readonly store: KeyStore,
@@ -36,6 +52,31 @@ export class Updater {
     await settled;
     if (this.queues.get(name) === settled) this.queues.delete(name);
     return done;
+  }
+
+  /** Adds to a counter. Waiting increments share one write; a commit for each would make a burst time out. */
+  async add(key: Uint8Array, increment: Increment, options: CallOptions): Promise<number | bigint> {
+    checkFields(options, shapes.call, "incr options");
+    const isShared = options.timeoutMs === undefined && options.signal === undefined;
+    const name = percentEncode(key);
+    let burst = isShared ? this.bursts.get(name) : undefined;
+    if (burst === undefined) {
+      const increments: Increment[] = [];
+      const close = (): void => {
+        if (this.bursts.get(name)?.increments === increments) this.bursts.delete(name);
+      };
+      const change: Change<readonly Sum[]> = (found) => {
+        close();
+        return sumsOf(key, found, increments);
+      };
+      burst = { increments, sums: this.update(key, change, options).finally(close) };
+      if (isShared) this.bursts.set(name, burst);
+    }
+    const at = burst.increments.push(increment) - 1;
+    const sum = (await burst.sums)[at];
+    assert(sum !== undefined, "an increment joined a burst after its write");
+    if (sum.status === "rejected") throw sum.reason;
+    return sum.value;
   }
 
   private async run<T>(key: Uint8Array, change: Change<T>, deadline: number, signal?: AbortSignal): Promise<T> {
@@ -84,9 +125,30 @@ export function counterValue(value: Uint8Array): bigint | null {
   return number !== null && BigInt.asIntN(64, number) === number ? number : null;
 }
 
-/** Adds to a counter. The sum has the type of `by`. Throws PRECONDITION_FAILED if there is no such sum. */
-export function counterSum(key: Uint8Array, found: KeyValue | null, by: number | bigint): number | bigint {
-  const before = found === null ? 0n : counterValue(found.value);
+/** Applies the increments in order. One that fails does not affect the others. */
+async function sumsOf(
+  key: Uint8Array,
+  found: KeyValue | null,
+  increments: readonly Increment[],
+): ReturnType<Change<readonly Sum[]>> {
+  let counter = found === null ? 0n : counterValue(found.value);
+  let text: string | null = null;
+  const sums: Sum[] = [];
+  for (const { by, check } of increments) {
+    try {
+      const sum = counterSum(key, counter, by);
+      await check?.(String(sum));
+      [counter, text] = [BigInt(sum), String(sum)];
+      sums.push({ status: "fulfilled", value: sum });
+    } catch (reason) {
+      sums.push({ status: "rejected", reason });
+    }
+  }
+  return { text, value: sums };
+}
+
+/** The sum has the type of `by`. Throws PRECONDITION_FAILED if there is no such sum. */
+function counterSum(key: Uint8Array, before: bigint | null, by: number | bigint): number | bigint {
   const failure = (reason: string): Error =>
     new NotAppliedError("PRECONDITION_FAILED", `Cannot add to ${shownKey(key)}: ${reason}`);
   if (before === null) throw failure("its value is not an integer");

@@ -1,5 +1,5 @@
 /** Converts between stored bytes and typed values: text, or JSON that a schema validates. */
-import { wrongType } from "../arguments.ts";
+import { typeName, wrongType } from "../arguments.ts";
 import { shownKey } from "../keys/key_text.ts";
 import type { KeyValue } from "../keys/key_value.ts";
 import { NotAppliedError } from "../outcomes.ts";
@@ -41,7 +41,9 @@ export const textCodec: Codec<string, string> = {
   encode: (key, value: unknown) =>
     typeof value === "string"
       ? Promise.resolve({ text: value, value })
-      : Promise.reject(new ValidationError(key, `expected a string, got ${typeof value}; json() stores other values`)),
+      : Promise.reject(
+          new ValidationError(key, `expected a string, got ${typeName(value)}; json() stores other values`),
+        ),
   decode: (item) => converted(item.key, () => item.text),
 };
 
@@ -69,8 +71,9 @@ function rejectLossy(name: string, value: unknown): unknown {
   const where = name === "" ? "" : `${name}: `;
   if (typeof value === "number" && !Number.isFinite(value)) throw new TypeError(`${where}JSON cannot hold ${value}`);
   if (name === "" && value === undefined) throw new TypeError("JSON cannot hold undefined");
-  const lossy = [Map, Set, Promise, Function, Uint8Array].find((type) => value instanceof type);
-  if (lossy !== undefined) throw new TypeError(`${where}JSON cannot hold a ${lossy.name}`);
+  const isLossy = [Map, Set, Promise, Function, Error, RegExp, ArrayBuffer].some((type) => value instanceof type);
+  if (isLossy || ArrayBuffer.isView(value))
+    throw new TypeError(`${where}JSON cannot hold a value of type ${typeName(value)}`);
   return value;
 }
 

@@ -1,10 +1,10 @@
 /** A typed view of the keys under a prefix. */
-import { checkFields, wrongType } from "../arguments.ts";
+import { checkFields, shapes, wrongType } from "../arguments.ts";
 import type { CallOptions, ConditionFailed, Deleted, ReadOptions, Written } from "../calls.ts";
 import type { DeleteOptions, KeyStore, PutOptions } from "../keys/key_store.ts";
 import { bytesOf } from "../keys/key_value.ts";
 import type { KeyStamps, KeyValue } from "../keys/key_value.ts";
-import { counterSum, type Updater } from "../keys/update.ts";
+import type { Updater } from "../keys/update.ts";
 import { mirror } from "../watch/mirror.ts";
 import { jsonCodec, ValidationError } from "./codec.ts";
 import type { Codec, Schema } from "./codec.ts";
@@ -86,25 +86,19 @@ export class View<Output, Input = Output> {
   async incr(key: string, by = 1, options: CallOptions = {}): Promise<number> {
     if (!Number.isSafeInteger(by)) throw wrongType("increment", "an integer", by);
     const full = bytesOf(this.full(key));
-    return this.client.updater.update(
-      full,
-      async (found) => {
-        const text = String(counterSum(full, found, by));
-        await this.codec.decode({ key: full, text });
-        return { text, value: Number(text) };
-      },
-      options,
-    );
+    const check = (text: string): Promise<Output> => this.codec.decode({ key: full, text });
+    return Number(await this.client.updater.add(full, { by, check }, options));
   }
 
   /** All entries in key order, read at one revision. */
-  async *entries(options?: ReadOptions): AsyncGenerator<Entry<Output>, void, void> {
+  async *entries(options: ReadOptions = {}): AsyncGenerator<Entry<Output>, void, void> {
+    checkFields(options, { ...shapes.call, revision: "number" }, "entries options");
     for await (const item of this.client.store.scan({ prefix: this.base }, options)) yield await this.entryOf(item);
   }
 
   /** Yields all values now and after every change. Each map is the state at one revision. */
   async *follow(options: FollowOptions = {}): AsyncGenerator<ReadonlyMap<string, Output>, void, void> {
-    checkFields(options, { signal: "object", onInvalid: "function" }, "follow options");
+    checkFields(options, { signal: "signal", onInvalid: "function" }, "follow options");
     const decoded = new WeakMap<KeyValue, Entry<Output>>();
     for await (const items of mirror(this.client.store, this.base, options.signal)) {
       const values = new Map<string, Output>();
