@@ -24,5 +24,14 @@ export function withConnection(text: string, context: Context, omitted: readonly
 export function withConnectedHint(error: unknown, context: Context): unknown {
   if (!(error instanceof ProaError) || error.hint === undefined) return error;
   const omitted = error.code === "FORBIDDEN" || error.code === "UNAUTHORIZED" ? ["--user"] : []; // another user must act
-  return Object.assign(error, { hint: withConnection(error.hint, context, omitted) });
+  const hint = withConnection(error.hint, context, omitted);
+  return Object.assign(error, { hint: withoutOwnPassword(hint, context) });
+}
+
+/** A command for another user would be sent with this user's PROA_PASSWORD, instead of asking for the right password. */
+function withoutOwnPassword(hint: string, { env, globals, output }: Context): string {
+  const suggested = / --user (\S+)$/.exec(hint)?.[1];
+  const isOtherUser = suggested !== undefined && globals.user !== null && suggested !== globals.user.split(":")[0];
+  if (!isOtherUser || env["PROA_PASSWORD"] === undefined || !stdoutIsTerminal() || output.mode !== "table") return hint;
+  return hint.replace(": proa ", ": env -u PROA_PASSWORD proa ");
 }

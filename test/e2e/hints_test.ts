@@ -51,10 +51,19 @@ test.skipIf(noTerminal !== null)(
   () =>
     withDemo(async (demo) => {
       const { ok, follow } = shellOf(demo);
-      await ok("proa demo up --secure --nodes 1; proa role add app; proa user add ada --role app");
+      await ok("proa demo up --secure --nodes 1; proa role add app; proa role add ops");
+      expect(await ok("proa user add ada --role app --role ops")).toContain("roles=app,ops");
       await follow("proa auth enable");
       await follow("proa kv ls");
       await follow("proa kv ls --space app");
+
+      // PROA_PASSWORD is the password of ada, so the suggested command must ask for that of root.
+      const hinted = /: (env .*proa .*)/.exec(
+        await ok("script -qc 'proa put denied 1 --user ada' /dev/null </dev/null"),
+      )?.[1];
+      await ok(`PROA_PASSWORD=other script -qec "${hinted?.replace("ROLE", "app") ?? "false"}" /dev/null`);
+      await ok("proa put denied 1 --user ada");
+
       for (const line of [
         `put "it's a; key" 1`,
         "put -- -dash 1",

@@ -5,6 +5,8 @@ import { list, text } from "../../parser/values.ts";
 const name = required(text, "the name of the user");
 const role = required(text, "the name of the role");
 
+const roleList = option("names", list(",", text), "the initial roles, such as app,ops");
+
 const add = command({
   path: ["user", "add"],
   summary: "Add a user",
@@ -14,7 +16,7 @@ const add = command({
     "whose common name is the user name.",
   args: { name },
   options: {
-    role: option("names", list(",", text), "the initial roles, such as app,ops"),
+    role: { ...roleList, read: (texts: readonly string[]) => texts.flatMap((each) => roleList.read([each]) ?? []) },
     noPassword: flag("the user authenticates with a client certificate"),
   },
   examples: [

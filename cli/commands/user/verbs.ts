@@ -13,11 +13,11 @@ interface PasswordRequest {
 }
 
 export async function add(
-  request: PasswordRequest & { readonly role: readonly string[] | undefined },
+  request: PasswordRequest & { readonly role: readonly string[] },
   context: Context,
 ): Promise<void> {
   const { name, password } = await passwordOf(request);
-  const { role: roles = [] } = request;
+  const { role: roles } = request;
   const body = { name, password, roles };
   const user = await changeRules(clientOf(context), {
     method: "POST",
