@@ -155,6 +155,7 @@ async function leadersFollowEachOther(page: Page, demo: LocalDemo): Promise<void
     process.kill(pid, "SIGKILL");
     await page.locator(`tr.leader:not([data-row="${leader}"])`).waitFor();
     took.push(performance.now() - killedAt);
+    expect(await page.locator('[data-space="default"]').innerText()).not.toContain(`Node ${leader}`);
     await page.locator(`[data-row="${leader}"] button`).click();
     await page.locator(`[data-command="demo restart ${leader}"]`).click();
     await page.locator(`tr.follower[data-row="${leader}"]`).waitFor();

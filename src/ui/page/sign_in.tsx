@@ -32,12 +32,17 @@ function CertificateSteps({ reason }: { readonly reason: string }): JSX.Element 
         1.{" "}
         {isDemo
           ? "Find the demo's certificate (add --dir if you used it):"
-          : "Issue a certificate with the cluster's CA:"}
+          : "Issue a certificate with the cluster's CA (add --ca and --ca-key unless it is in tls/):"}
       </p>
       <CommandLine text={isDemo ? 'eval "$(proa demo env)"' : "proa cert client NAME"} />
       <p>2. Convert it for the browser:</p>
       <CommandLine text={`openssl pkcs12 -export ${files} -out proa.p12`} />
       <p>3. Import proa.p12 in the browser's certificate settings, restart the browser, and open this page again.</p>
+      {!isDemo && (
+        <p class="small dim row">
+          For a demo, open the full address that this command prints: <CommandLine text="proa ui" />
+        </p>
+      )}
     </div>
   );
 }

@@ -14,18 +14,29 @@ const many = 500;
 /** Asks again and again while the page is seen and a node answers. */
 export function watchSpaces(): void {
   let dueAt = 0;
+  let leaders = "";
   effect(() => {
-    if (latest.value === null || document.hidden || performance.now() < dueAt) return;
+    if (latest.value === null || document.hidden) return;
+    const current = latest.value.nodes.map(({ status }) => String(status?.leader)).join();
+    // A lost node or an election may have changed the leader of any space, and without a quorum no new list comes.
+    if (current !== leaders) {
+      leaders = current;
+      spaces.value = spaces.peek().map(withoutLeader);
+      if (dueAt !== Infinity) dueAt = 0;
+    }
+    if (performance.now() < dueAt) return;
     dueAt = Infinity;
-    void refresh().finally(() => {
-      dueAt = performance.now() + (spaces.peek().length > many ? manyEveryMs : everyMs);
+    void getSpaces().then((answer) => {
+      const list = answer.ok ? answer.value.spaces : spaces.value.map(withoutStatus);
+      const isCurrent = current === leaders;
+      spaces.value = isCurrent ? list : list.map(withoutLeader);
+      dueAt = isCurrent ? performance.now() + (list.length > many ? manyEveryMs : everyMs) : 0;
     });
   });
 }
 
-async function refresh(): Promise<void> {
-  const answer = await getSpaces();
-  spaces.value = answer.ok ? answer.value.spaces : spaces.value.map(withoutStatus);
+function withoutLeader(space: Space): Space {
+  return { ...space, leader: null };
 }
 
 /** A space whose leader and size are no longer known. */
