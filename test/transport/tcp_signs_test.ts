@@ -1,6 +1,7 @@
 /** Whoever reads a TCP connection tells so now and then: a way that is cut is noticed though the system says nothing. */
 import { expect, test } from "bun:test";
-import type { Socket } from "node:net";
+import { connect, type Socket } from "node:net";
+import { ClusterKey } from "../../src/transport/mod.ts";
 import { freePort } from "../helpers/free_port.ts";
 import { frameOf, heartbeat } from "./frames.ts";
 import { connectRaw, listenRaw, pause, portOf, tcpNode, until, withBarePeer, withNode2 } from "./tcp_world.ts";
@@ -40,6 +41,29 @@ test("a slow connection gets a longer time limit with each attempt, until it wor
     });
     expect(sockets.length).toBeGreaterThan(1);
   });
+});
+
+test("the handshake with a distant peer may take longer than the connect timeout", async () => {
+  const key = new ClusterKey(new Uint8Array(32));
+  const limits = { connectTimeoutMs: 100 };
+  const port = await freePort();
+  const slowLink = await listenRaw({
+    port: 0,
+    paused: true,
+    onSocket(socket) {
+      const upstream = connect(port, "127.0.0.1").on("error", () => socket.destroy());
+      setTimeout(() => socket.pipe(upstream).pipe(socket), 1.5 * limits.connectTimeoutMs);
+    },
+  });
+  const two = tcpNode({ self: 2, port, peers: { 1: await freePort() }, key });
+  const one = tcpNode({ self: 1, port: await freePort(), peers: { 2: portOf(slowLink) }, key, limits });
+  try {
+    await two.listen();
+    await one.listen();
+    await until(() => one.connected(2));
+  } finally {
+    for (const each of [one, two, slowLink]) each.close();
+  }
 });
 
 test("received bytes are acknowledged to peers, repeatedly, and to no unknown host", async () => {

@@ -95,6 +95,7 @@ export class Dialer {
     this.socket = socket;
     this.isPlainNext = false;
     this.timer = setTimeout(() => this.lose(socket, "timeout"), limits.connectTimeoutMs);
+    socket.on("connect", () => this.awaitHandshake(socket));
     socket.on(tls === null ? "connect" : "secureConnect", () => this.onConnect(socket));
     this.isSecure = tls !== null;
     socket.on("error", (error) =>
@@ -149,6 +150,13 @@ export class Dialer {
     this.closed = true;
     clearTimeout(this.timer);
     if (this.socket !== null) this.lose(this.socket, "closing");
+  }
+
+  /** TLS and the cluster key take several round trips, which to a distant peer exceed the connect timeout. */
+  private awaitHandshake(socket: Socket): void {
+    if (this.socket !== socket || this.link !== null) return;
+    clearTimeout(this.timer);
+    this.timer = setTimeout(() => this.lose(socket, "timeout"), this.options.limits.drainTimeoutMs);
   }
 
   private onConnect(socket: Socket): void {

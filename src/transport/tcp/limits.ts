@@ -10,7 +10,7 @@ export interface TcpLimits {
   readonly reconnectMinMs: number;
   /** The longest such wait. Well below an election timeout, so that a peer that is back is not taken for dead. Milliseconds. */
   readonly reconnectMaxMs: number;
-  /** When an attempt to connect is given up. Milliseconds. */
+  /** When an attempt to connect is given up. The handshakes that follow may take {@link drainTimeoutMs}. Milliseconds. */
   readonly connectTimeoutMs: number;
   /**
    * When a connection on which no write completes, or from which no sign comes that it was read, is taken for dead and dialled
