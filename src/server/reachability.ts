@@ -47,6 +47,7 @@ export function reportUnreachablePeers(
 function describeFailure(code: string): string {
   if (/ENOTFOUND|EAI_|ESERVFAIL|ETIMEOUT/.test(code)) return "the host name does not resolve";
   if (code === "ECONNREFUSED") return "connection refused";
+  if (code === "ERR_TLS_CERT_ALTNAME_INVALID") return "its certificate is for another host name";
   if (code.endsWith("UNREACH")) return "no route to the host";
   return code === "timeout" ? "no response; check that the node runs and that no firewall blocks the port" : code;
 }

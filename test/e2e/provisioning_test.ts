@@ -54,6 +54,7 @@ test(
     await a.fails(`proa get greeting -e ${b.service} --cert ${pki}/node.crt`, 8, "node 1 was removed");
     await a.start("proa node start", "https://");
     await b.logs("node 1 was removed from the cluster, so its certificate is revoked");
+    await a.logs("this node was removed from the cluster");
     expect(await c.ok("proa get greeting")).toBe("hello");
   }),
   120_000,

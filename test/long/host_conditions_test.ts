@@ -1,5 +1,6 @@
 /** A node on an imperfect host: late DNS, unreachable peers, wrong clocks, containers, foreign certificates and owners. */
 import { expect } from "bun:test";
+import { until } from "../helpers/until.ts";
 import { hostsTest } from "./host_network.ts";
 
 hostsTest("a node without flags is durable, and node stop finds it in a container", [], ["a"], async (host) => {
@@ -101,3 +102,27 @@ hostsTest(
     await a.fails(start, 9, "chown -R 999 n");
   },
 );
+
+hostsTest("a host that cannot join is told why, and the cluster does not change", [], ["a", "b"], async (host) => {
+  const [a, b] = [host("a"), host("b")];
+  await a.start("proa node start --init --advertise a");
+  const start = `proa node start --token ${await a.token()}`;
+  await b.start(`${start} --join a:4001`, "--join takes the service port");
+  await b.kill();
+  await b.fails(`timeout 20 ${start} --join a --advertise localhost`, 2, "other hosts cannot reach a loopback address");
+  await b.start(`${start} --join a --advertise late.test`, "the leader cannot resolve late.test");
+  expect(await a.ok("proa cluster members")).not.toContain("learner");
+  await a.ok("echo 10.77.0.2 late.test >> /etc/hosts");
+  await b.logs("node 2 has caught up");
+
+  await b.wipe();
+  await b.start(`${start} --join a`, "proa node recover");
+});
+
+hostsTest("the saved context follows the node on this host", [], ["a"], async (host) => {
+  const a = host("a");
+  await a.start("proa node start --init --advertise 10.77.0.99"); // as behind a NAT gateway
+  await until("a local endpoint", async () => (await a.ok("proa context ls")).includes("https://localhost:5001"));
+  await a.ok("proa put greeting hello && proa node stop && rm -r .local/state/proa/node");
+  await a.start("proa node start", "proa context use --none");
+});

@@ -1,6 +1,6 @@
 /** The command line's part of `--init` and of joining with a token: the token's sources, the output and the context. */
 import { joinTokenPrefix, parseJoinToken } from "../../../src/auth/join_token.ts";
-import { readContexts } from "../../../src/client/contexts.ts";
+import { readContexts, withContext } from "../../../src/client/contexts.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
 import type { Logger } from "../../../src/lib/logger.ts";
 import { quoteWord } from "../../../src/lib/shell_quote.ts";
@@ -54,6 +54,18 @@ export function managedOptions(
       }
     },
   };
+}
+
+/** Warns if commands without flags would not reach the node at `endpoint`, such as after a trial of `--init`. */
+export function warnOfCurrentContext(endpoint: string, env: Environment, logger: Logger): void {
+  try {
+    const { context, endpoints = [] } = withContext({}, { env, name: undefined });
+    if (context === undefined || endpoints.includes(endpoint)) return;
+    const hint = "to reach this node, run proa context use --none";
+    logger.log("warn", "commands use the current context", { context, hint });
+  } catch (error) {
+    if (!(error instanceof ProaError)) throw error; // the commands themselves report a malformed contexts file
+  }
 }
 
 function tokenSource({ tokenFile }: NodeValues, flags: ManagedFlags, env: Environment): ManagedOptions["token"] {

@@ -25,7 +25,7 @@ import { rootResetTask } from "../../../src/server/root_reset.ts";
 import type { NodeSettings } from "../../../src/server/settings.ts";
 import { hasIdentity, refuseEtcdDirectory } from "../../../src/storage/mod.ts";
 import { rememberSettings } from "../../config/remembered.ts";
-import { type ManagedFlags, managedOptions } from "./managed.ts";
+import { type ManagedFlags, managedOptions, warnOfCurrentContext } from "./managed.ts";
 import { NodeLog } from "./node_log.ts";
 import { type Configuration, reloadConfiguration } from "./reload.ts";
 
@@ -93,6 +93,8 @@ export async function runNode(
       manager.follow(node);
       process.on("SIGHUP", reload);
       running.defer(startTask(rootResetTask(data, logger), service, logger));
+      if (options.configuration.atStart.data === undefined && managedMember(data) === null)
+        warnOfCurrentContext(node.servers[0]?.service ?? "", env, logger);
     },
   }).catch((error: unknown) => {
     throw explained(error, data);

@@ -42,6 +42,11 @@ export class CertificatePolicy {
     // A removal that is not committed can still be undone, and the removed leader may be needed to commit it.
     const { memberships, commitIndex } = this.node().inspect(0).log;
     if (memberships.changedIndex <= commitIndex) this.removed = memberships.current.retired;
-    return this.removed.includes(id) ? `node ${id} was removed from the cluster, so its certificate is revoked` : null;
+    return this.removed.includes(id) ? revocationOf(id) : null;
   }
+}
+
+/** Why members reject the removed node `id`. That node recognizes its removal by this text. */
+export function revocationOf(id: number): string {
+  return `node ${id} was removed from the cluster, so its certificate is revoked`;
 }

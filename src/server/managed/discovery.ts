@@ -9,7 +9,7 @@ import { parseServerError } from "../../client/http/server_error.ts";
 import { ProaError } from "../../lib/errors.ts";
 import { isRecord, parseJson } from "../../lib/json.ts";
 import { portError } from "../../lib/listen_errors.ts";
-import type { HostPort } from "../../local/server_list.ts";
+import { defaultPeerPort, type HostPort, servicePortOffset } from "../../local/server_list.ts";
 import type { ClientMaterial } from "../../net/tls/credentials.ts";
 import { parseCertificate } from "../../net/tls/inspect.ts";
 import { certificateLifetimeMsDefault, validFor } from "../../net/tls/member_certificate.ts";
@@ -57,7 +57,10 @@ export async function discover(endpoint: string, token: JoinToken, timeoutMs: nu
     await plain?.body?.cancel();
     if (plain?.headers.has("x-proa-node") === true && !plain.headers.has("x-proa-tls"))
       return rejected(`${endpoint} does not use TLS, so its cluster has no join tokens`, "start that node with --init");
-    return { kind: "unavailable", reason: classifyFetchFailure(error).reason };
+    const { sent, reason } = classifyFetchFailure(error);
+    const mayBePeerPort = sent !== "no" && !endpoint.endsWith(`:${defaultPeerPort + servicePortOffset}`);
+    const advice = mayBePeerPort ? " (--join takes the service port, not the peer port)" : "";
+    return { kind: "unavailable", reason: reason + advice };
   }
   const json = parseJson(body);
   if (isRecord(json) && typeof json["empty"] === "string") {

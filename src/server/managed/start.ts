@@ -132,7 +132,8 @@ async function startMember(
     },
     onServing(node, serving) {
       const { context, running } = serving;
-      for (const task of [upkeep.joinTask(), upkeep.renewalTask()])
+      const localAccess = upkeep.localAccessTask(settings.listen.service);
+      for (const task of [upkeep.joinTask(), upkeep.renewalTask(), upkeep.removalTask(), localAccess])
         running.defer(startTask(task, context, around.logger));
       running.defer(node.onChange(() => upkeep.announceAdministrator(node)));
       if (token !== null) options.onInitialized(token, member.self.service);
@@ -145,7 +146,7 @@ function memberSettings(
   { cluster, clusterId, self, seeds }: Member,
   given: NodeSettings,
   options: ManagedOptions,
-): NodeSettings & Required<Pick<NodeSettings, "advertised">> {
+): NodeSettings & Required<Pick<NodeSettings, "advertised">> & { readonly listen: ReturnType<typeof listenAddresses> } {
   const { id } = self;
   const pki = new PkiDirectory(given.data);
   const hasStarted = hasIdentity(given.data);

@@ -1,20 +1,28 @@
-/** The background work of a managed node: it becomes a voter, and keeps its certificates current. */
+/** The background work of a managed node: it becomes a voter, keeps its certificates current, and notices its removal. */
 import { rootRole } from "../../auth/rules.ts";
 import { ProaError } from "../../lib/errors.ts";
 import type { Logger } from "../../lib/logger.ts";
+import { type ListenAddress, listenAt } from "../../local/listen_address.ts";
 import { memberSubject } from "../../net/tls/member_certificate.ts";
 import type { NodeService } from "../../node/mod.ts";
+import type { Server } from "../../raft/mod.ts";
 import { changeMembers } from "../../service/cluster/members.ts";
 import { newestRecords } from "../../service/cluster/records.ts";
+import { isOwnAddress, resolveHost } from "../../service/join/host_lookup.ts";
 import { inheritedSpaces, requireAuthority } from "../../service/join/join_records.ts";
 import { finishReplacement } from "../../service/join/replacement.ts";
 import { parseAddress } from "../addresses.ts";
 import type { BackgroundTask } from "../background_task.ts";
+import { revocationOf } from "./certificate_policy.ts";
 import type { ManagedOptions } from "./options.ts";
 import type { Member, PkiDirectory } from "./pki_directory.ts";
 
+const askTimeoutMs = 5000;
+
 export class Upkeep {
   private announcedEndpoints = "";
+  /** The node's address on loopback, if its advertised address may be unreachable from its own host. */
+  private localEndpoints: readonly string[] = [];
 
   constructor(
     private readonly pki: PkiDirectory,
@@ -41,11 +49,50 @@ export class Upkeep {
   /** Reports how the administrator on this host reaches the cluster, if that has changed. */
   announceAdministrator(node: NodeService, isNewCluster = false): void {
     const { pki, member } = this;
-    const endpoints = [...new Set([member.self, ...node.servers].map(({ service }) => `https://${service}`))];
+    const advertised = [member.self, ...node.servers].map(({ service }) => service);
+    const endpoints = [...new Set([...this.localEndpoints, ...advertised])].map((address) => `https://${address}`);
     if (endpoints.join() === this.announcedEndpoints || !pki.has("root.crt")) return;
     this.announcedEndpoints = endpoints.join();
     const files = { ca: pki.path("ca.crt"), cert: pki.path("root.crt"), key: pki.path("root.key") };
     this.options.onAdministrator({ cluster: member.cluster, isNewCluster, endpoints, ...files });
+  }
+
+  /** Keeps commands on this host working behind NAT, and while the advertised name does not resolve. */
+  localAccessTask(listen: ListenAddress): BackgroundTask {
+    const { service } = parseAddress(this.member.self);
+    const { host, port } = listenAt(service, listen);
+    return {
+      failure: "cannot update the administrator context",
+      intervalMs: 1000,
+      run: async ({ context: { node } }) => {
+        if (!["::", "0.0.0.0"].includes(host) || (await resolveHost(service.host))?.some(isOwnAddress)) return true;
+        this.localEndpoints = [`localhost:${port}`];
+        this.announceAdministrator(node);
+        return true;
+      },
+    };
+  }
+
+  /** Members accept no messages from a removed node, so a node that missed its removal must ask them. */
+  removalTask(): BackgroundTask {
+    return {
+      failure: "cannot check whether this node is still a member",
+      intervalMs: 2000,
+      run: async ({ context: { node, router } }) => {
+        const { leader, removed } = node.view(0);
+        if (removed || leader !== null) return removed;
+        const isRejectedBy = (peer: Server): Promise<boolean> =>
+          router.http
+            .fetch(peer, "/api/status", { method: "GET", headers: {}, signal: AbortSignal.timeout(askTimeoutMs) })
+            .then(async (response) => (await response.text()).includes(revocationOf(node.id)))
+            .catch(() => false); // an unreachable peer is reported elsewhere
+        const peers = node.servers.filter(({ id }) => id !== node.id);
+        if (!(await Promise.all(peers.map(isRejectedBy))).includes(true)) return false;
+        const hint = "to add this host again, stop the node and join with an empty data directory";
+        this.logger.log("error", "this node was removed from the cluster", { hint });
+        return true;
+      },
+    };
   }
 
   renewalTask(): BackgroundTask {

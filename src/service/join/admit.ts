@@ -1,8 +1,7 @@
 /** The cluster's side of joining with a token: offers the CA certificate, then assigns an id and signs the host's key. */
-import { lookup } from "node:dns/promises";
 import { parseJoinToken, proofOf } from "../../auth/join_token.ts";
 import { invalidRequest, ProaError } from "../../lib/errors.ts";
-import { sleep } from "../../lib/sleep.ts";
+import { isLoopbackName } from "../../lib/hosts.ts";
 import { publicKeyOf } from "../../net/tls/keys.ts";
 import { certificateLifetimeMsDefault, memberSubject, validFor } from "../../net/tls/member_certificate.ts";
 import type { NodeService } from "../../node/mod.ts";
@@ -13,24 +12,26 @@ import { changeMembers } from "../cluster/members.ts";
 import { newestRecords } from "../cluster/records.ts";
 import { groupZero } from "../group.ts";
 import { requireLeader } from "../operation.ts";
+import { isOwnAddress, resolveHost } from "./host_lookup.ts";
 import { replacementRecordPrefix, requireAuthority, tokensIn } from "./join_records.ts";
 import type { JoinGrant, JoinOffer, JoinRequest } from "./messages.ts";
 import { removeFormerMember } from "./replacement.ts";
 import { checkToken } from "./tokens.ts";
 
 const action = "join the cluster";
-const lookupTimeoutMs = 2000;
 /** The nodes that are admitting a host. Joins run one at a time, so that two hosts never get the same id. */
 const admitting = new WeakSet<NodeService>();
 
 /** Tells any caller the CA certificate and the address of the leader. */
 export async function offerJoin(call: Call, tokenId: string): Promise<JoinOffer> {
-  const records = await newestRecords(call);
+  const records = await newestRecords(call).catch((error: unknown) => {
+    throw error instanceof ProaError && ["NO_LEADER", "NO_QUORUM"].includes(error.code) ? noLeader() : error;
+  });
   const { cert: ca } = requireAuthority(records);
   const { cluster_id: clusterId, servers, leader } = call.context.node.status(groupZero);
   const token = tokensIn(records, clusterId).find(({ id }) => id === tokenId);
   const address = servers.find(({ id }) => id === leader)?.service;
-  if (address === undefined) throw new ProaError("NO_LEADER", `Cannot ${action}: it has no leader`);
+  if (address === undefined) throw noLeader();
   return { ca, proof: token === undefined ? null : proofOf(token, ca), leader: address, time_ms: Date.now() };
 }
 
@@ -60,6 +61,12 @@ export async function admitHost(call: Call, request: JoinRequest): Promise<JoinG
   }
 }
 
+/** The joining host logs only the message while it waits, so the remedy is part of it. */
+function noLeader(): ProaError {
+  const remedy = "If a majority of the voters is lost for good, run proa node recover on a survivor";
+  return new ProaError("NO_LEADER", `Cannot ${action} yet: it has no leader. ${remedy}`);
+}
+
 function checkRequest(node: NodeService, request: JoinRequest): void {
   const { kind, key } = node.status(groupZero).transport;
   if (request.transport !== kind) throw invalidRequest(action, `it uses ${kind}`, `add --transport ${kind}`);
@@ -78,6 +85,7 @@ async function addLearner(call: Call, request: JoinRequest): Promise<JoinGrant> 
   const own = { ...call, caller: ownCaller };
   const peerHost = request.replicate.host ?? (await hostOfCaller(call, request.hostname));
   const serviceHost = request.service.host ?? peerHost;
+  for (const host of new Set([peerHost, serviceHost])) await checkAdvertised(call, host);
   const addresses = {
     replicate: addressOf(peerHost, request.replicate.port),
     service: addressOf(serviceHost, request.service.port),
@@ -98,12 +106,26 @@ async function addLearner(call: Call, request: JoinRequest): Promise<JoinGrant> 
   return { id, cluster, cluster_id: clusterId, servers, certificate, replaces };
 }
 
+/** Runs before any change: a member cannot change its address, and the leader must be able to connect to it. */
+async function checkAdvertised(call: Call, host: string): Promise<void> {
+  if (isLoopbackName(host.toLowerCase()) && !isOwnAddress(sourceOf(call)))
+    throw invalidRequest(
+      `join as ${host}`,
+      "other hosts cannot reach a loopback address",
+      "correct or omit --advertise",
+    );
+  if ((await resolveHost(host))?.length !== 0) return;
+  const reason = `the leader cannot resolve ${host}. Check DNS and --advertise`;
+  throw new ProaError("MEMBERSHIP_REFUSED", `Cannot ${action} yet: ${reason}`);
+}
+
 /**
  * The host to advertise for a caller without `--advertise`: the first of the members' hosts and its own host name that
  * resolves to its source address, or else that address. Members come first, so that a wiped host finds its former self.
  */
-async function hostOfCaller({ context: { node }, caller }: Call, hostname: string): Promise<string> {
-  const source = caller.from.replace(/^::ffff:/, "");
+async function hostOfCaller(call: Call, hostname: string): Promise<string> {
+  const { node } = call.context;
+  const source = sourceOf(call);
   const replaced = node.records
     .list(replacementRecordPrefix)
     .map(({ name }) => name.slice(replacementRecordPrefix.length));
@@ -112,11 +134,12 @@ async function hostOfCaller({ context: { node }, caller }: Call, hostname: strin
     ...known.map((address) => address.replace(/^\[|\]?:\d+$/g, "")),
     ...(/^[\w.-]+$/.test(hostname) ? [hostname] : []),
   ];
-  const timeout = sleep(lookupTimeoutMs).then(() => []);
-  const found = await Promise.all(
-    names.map((name) => Promise.race([lookup(name, { all: true }).catch(() => []), timeout])),
-  );
-  return names.find((_, index) => found[index]?.some(({ address }) => address === source)) ?? source;
+  const found = await Promise.all(names.map(resolveHost));
+  return names.find((_, index) => found[index]?.includes(source)) ?? source;
+}
+
+function sourceOf({ caller }: Call): string {
+  return caller.from.replace(/^::ffff:/, "");
 }
 
 function addressOf(host: string, port: number): string {
