@@ -151,6 +151,8 @@ test(
     const joinAs = `proa node start --join ${a.service} --token ${await a.token()} --advertise`;
     for (const host of [b, c]) await host.start(`${joinAs} ${host.at}`, "is a voter");
 
+    expect(await a.ok(`proa cert show https://${b.service}/behind/a/proxy --ca ${pki}/ca.crt`)).toContain("node:2");
+
     await a.ok("proa user add ada:password");
     await c.fails(`proa node repair --data ${pki}/.. --user ada:password`, 8, "root");
     await c.ok(`proa node status --data ${pki}/..`);

@@ -3,7 +3,7 @@ import { existsSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 import { tlsPathsOf } from "../../client/security.ts";
 import type { Context } from "../../context.ts";
-import { isEndpoint, readEndpoint } from "../../../src/client/endpoints.ts";
+import { readClientEndpoint } from "../../../src/client/endpoints.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
 import { hasCode } from "../../../src/lib/system_errors.ts";
 import { checkMaterial } from "../../../src/net/tls/checks.ts";
@@ -34,12 +34,11 @@ export async function showCertificates(
 ): Promise<void> {
   const sources = named.length > 0 ? named : certificatesIn(options.dir);
   const shown: Shown[] = [];
-  for (const source of sources)
-    shown.push(
-      ...(isPlace(source)
-        ? [await ofEndpoint(source, options.ca ?? tlsPathsOf(context)?.ca ?? null)]
-        : ofFile(source, options)),
-    );
+  for (const source of sources) {
+    const endpoint = endpointOf(source);
+    if (endpoint === null) shown.push(...ofFile(source, options));
+    else shown.push(await ofEndpoint(endpoint, options.ca ?? tlsPathsOf(context)?.ca ?? null));
+  }
   context.output.result(shown.map(jsonOf), () => shown.map(textOf).join("\n"));
   const [problem] = shown.flatMap((one) => one.problem ?? []);
   if (problem !== undefined)
@@ -58,14 +57,13 @@ function certificatesIn(directory: string): readonly string[] {
   });
 }
 
-function isPlace(source: string): boolean {
-  const reading = readEndpoint(source);
-  return reading.ok && isEndpoint(reading.endpoint) && !existsSync(source);
+/** The `host:port` that `source` names, without the path prefix of a proxy; null for a file. */
+function endpointOf(source: string): string | null {
+  const reading = readClientEndpoint(source);
+  return reading.ok && !existsSync(source) ? reading.endpoint.replace(/\/.*/, "") : null;
 }
 
-async function ofEndpoint(source: string, ca: string | null): Promise<Shown> {
-  const reading = readEndpoint(source);
-  const endpoint = reading.ok ? reading.endpoint : source;
+async function ofEndpoint(endpoint: string, ca: string | null): Promise<Shown> {
   const { certificate, problem } = await certificateOf(endpoint, ca);
   return { source: endpoint, facts: factsOf(certificate), problem };
 }
