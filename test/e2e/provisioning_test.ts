@@ -158,6 +158,8 @@ test(
     await c.ok(`proa node status --data ${pki}/..`);
 
     await a.ok("proa space create solo --voters 3 && proa space create trio --voters 1,2,3");
+    await a.fails("PROA_SPACE=trio proa cluster set backup_to=none", 2, "--space default");
+    await a.ok("PROA_SPACE=trio proa cluster set backup_to=none --space default");
     await c.wipe();
     await c.start(`${joinAs} ${c.at}`, "no quorum in the space solo");
     expect(await a.ok("proa space show trio")).toContain("1,2,3");

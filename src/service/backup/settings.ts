@@ -2,7 +2,7 @@
 import { isAbsolute } from "node:path";
 import { z } from "zod";
 import { durationMs, durationText } from "../../lib/duration.ts";
-import { invalidRequestTo } from "../../lib/errors.ts";
+import { invalidRequest, invalidRequestTo } from "../../lib/errors.ts";
 import type { Call } from "../call.ts";
 import { changeRecords, newestRecords } from "../cluster/records.ts";
 import { groupZero } from "../group.ts";
@@ -60,7 +60,12 @@ export const changeBackupSettings = operation<BackupSettings>({
   audit: (settings) => ({ event: "settings", settings }),
   async run(call, settings) {
     const { node, group } = call.context;
-    if (group !== groupZero) throw invalid("backup settings apply to the whole cluster, not to one space");
+    if (group !== groupZero)
+      throw invalidRequest(
+        action,
+        "backup settings apply to the whole cluster, not to one space",
+        "add --space default",
+      );
     for (;;) {
       const records = await newestRecords(call);
       const next = scheduleAfter(scheduleIn(records), settings, node.status(groupZero).cluster_id);
