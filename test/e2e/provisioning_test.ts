@@ -88,6 +88,7 @@ test(
       [other, token, 8, "is not the CA that the join token pins"],
     ] as const)
       await b.fails(`PROA_ADVERTISE=${b.at} proa node start --join ${server.service} --token ${text}`, exit, message);
+    await b.fails(`proa node start --join ${a.service} --id 2 --data n`, 8, "replace --id with --token");
     const impostor = `--advertise ${a.peer},${b.service} --listen ${b.peer} --listen-service ${b.service}`;
     await b.start(
       `proa node start --join ${a.service} --token ${token} ${impostor}`,

@@ -142,7 +142,13 @@ async function joinById(values: NodeValues, timeoutMs: number, logger: Logger): 
     ]);
     setProcessSecurity(secureNode(tls, logger).service.security); // the cluster is asked as nodes ask each other
   }
-  return runningCluster(join, { id, data, clusterKeyFile, timeoutMs });
+  return runningCluster(join, { id, data, clusterKeyFile, timeoutMs }).catch((cause: unknown) => {
+    // The server's own hint is for clients: --ca alone does not let a node join.
+    if (tls !== null || !(cause instanceof ProaError) || !cause.message.includes("requires TLS")) throw cause;
+    const hint =
+      "pass this node's certificate with --cert; if the cluster was created with --init, replace --id with --token";
+    throw new ProaError(cause.code, "Cannot join the cluster: it requires TLS", { hint, cause });
+  });
 }
 
 function settingsOf(values: ResolvedValues, options: TypedAlone, join: Joined): NodeSettings {
