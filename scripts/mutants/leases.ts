@@ -34,8 +34,8 @@ export const leaseMutants: readonly Mutant[] = [
   }),
   mutant("another term forgets the leader that was heard", {
     file: "src/raft/state.ts",
-    find: "    this.hardStateSeq = null;\n    // What an earlier leader",
-    replace: "    this.hardStateSeq = null;\n    this.votesFrom = 0;\n    // What an earlier leader",
+    find: "    this.hardStateSeq = null;\n    // An earlier leader",
+    replace: "    this.hardStateSeq = null;\n    this.votesFrom = 0;\n    // An earlier leader",
   }),
   mutant("lease against a clock read earlier", {
     file: "src/raft/raft.ts",

@@ -88,8 +88,8 @@ export const replicationMutants: readonly Mutant[] = [
   ),
   mutant("acknowledgement leaves before the disk has it", {
     file: "src/raft/state.ts",
-    find: "this.promises.push(message);\n  }\n\n  /** Tells what",
-    replace: "this.messages.push(message);\n  }\n\n  /** Tells what",
+    find: "this.promises.push(message);\n  }\n\n  /** Queues an event",
+    replace: "this.messages.push(message);\n  }\n\n  /** Queues an event",
   }),
   mutant("lost window is never sent again", {
     file: "src/raft/replication.ts",

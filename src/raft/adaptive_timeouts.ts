@@ -1,32 +1,32 @@
 /**
- * How long a node waits for a silent peer before it counts as failed. On a machine that keeps up that is the election timeout. Where the
- * node's own loop, its disk or its peers' messages were late a short while ago, it is a multiple of that lateness, within a
- * bound. Pure: knows no clock but the times that it is given.
+ * How long a node waits for a silent peer before considering it failed. On a machine that keeps up, this is the
+ * election timeout. If the node's event loop, its disk or its peers' messages were recently delayed, it is a bounded
+ * multiple of that delay. Pure: the caller supplies all times.
  *
- * Safety does not rest on it. Each node decides for itself, and never waits less than its election timeout, and a lease counts
- * on no more than that ({@link Lease}).
+ * Safety does not depend on these timeouts. Each node decides for itself and never waits less than its election
+ * timeout, which is all that a lease assumes ({@link Lease}).
  */
 import type { Millis } from "./types.ts";
 
-/** The next delay may be several times as long as those that were seen. */
+/** Headroom: the next delay may be several times as long as the observed delays. */
 const latenessFactor = 4;
-/** An election takes up to two writes at the candidate and two at each voter, one of them begun before. */
+/** An election takes up to two writes on the candidate and two on each voter, one of which was already in flight. */
 const diskFactor = 4;
-/** After so many election timeouts a delay is forgotten; until then it counts less and less. */
+/** A delay's weight decays to zero over this many election timeouts. */
 const memoryTimeouts = 30;
-/** How many delays must have been that long: one happens on every machine, and must not make the next election late. */
+/** How many delays it takes to raise the timeout. An isolated delay is normal and must not slow the next election. */
 const lateMin = 3;
-/** A slow write only makes an election last longer that has begun. */
+/** One slow write is enough, because it only extends an election that has already started. */
 const slowWritesMin = 1;
-/** So many delays are remembered: more come within that time only where all of them are short. */
+/** The number of delays kept. More fit into the decay period only if all of them are short. */
 const delaysMax = 8;
 
 export interface AdaptiveTimeoutOptions {
-  /** The least time without a leader before an election. */
+  /** The minimum time without a leader before an election. */
   readonly electionTimeoutMs: Millis;
-  /** The longest silence that is accepted, in election timeouts; default 1: always the same. */
+  /** The longest tolerated silence, in election timeouts. The default, 1, disables adaptation. */
   readonly silenceTimeoutsMax?: number;
-  /** The longest that an election may take before the next one, in election timeouts; default 1. */
+  /** The longest an election may take before it is retried, in election timeouts; default 1. */
   readonly campaignTimeoutsMax?: number;
 }
 
@@ -49,12 +49,12 @@ export class AdaptiveTimeouts {
     });
   }
 
-  /** The loop of this node, or a message of a peer, came `ms` later than it should have. */
+  /** Records that this node's event loop, or a peer's message, was `ms` late. */
   onLate(ms: Millis, now: Millis): void {
     this.lateness.add(ms, now);
   }
 
-  /** The disk took `ms` for a write. */
+  /** Records that a disk write took `ms`. */
   onWritten(ms: Millis, now: Millis): void {
     this.disk.add(ms, now);
   }
@@ -64,7 +64,10 @@ export class AdaptiveTimeouts {
     return Math.max(this.electionTimeoutMs, this.lateness.timeoutMs(now));
   }
 
-  /** How long a candidate, a voter that gave its vote, or a leader in a transfer waits for the outcome: all of these write to their disks. */
+  /**
+   * How long a candidate, a voter that granted its vote, or a leader in a transfer waits for the outcome. All of these
+   * depend on disk writes.
+   */
   campaignMs(now: Millis): Millis {
     return Math.max(this.silenceMs(now), this.disk.timeoutMs(now));
   }
@@ -75,7 +78,7 @@ interface Delay {
   at: Millis;
 }
 
-/** Delays of one kind that are long enough to matter, oldest first. */
+/** Significant delays of one kind, oldest first. */
 class Delays {
   private readonly delays: Delay[] = [];
 
@@ -85,8 +88,8 @@ class Delays {
   ) {}
 
   /**
-   * Remembers a delay, together with others of the same moment. A delay beyond the bound is ignored: a
-   * node that was stopped or cut off says nothing about the next time.
+   * Records a delay, merging it with others from the same period. A delay beyond the bound is ignored: a suspended or
+   * partitioned node does not predict future delays.
    */
   add(ms: Millis, now: Millis): void {
     const { delays, electionTimeoutMs } = this;
@@ -101,7 +104,7 @@ class Delays {
     if (delays.length > delaysMax) delays.shift();
   }
 
-  /** A multiple of what at least `countMin` of the recent delays came to, within the bound. */
+  /** A bounded multiple of the largest delay that at least `countMin` recent delays reached. */
   timeoutMs(now: Millis): Millis {
     const { delays, electionTimeoutMs } = this;
     const { factor, countMin, timeoutsMax } = this.options;
@@ -109,7 +112,7 @@ class Delays {
     const memoryMs = memoryTimeouts * electionTimeoutMs;
     const faded = ({ ms, at }: Delay): Millis => ms * Math.max(0, 1 - (now - at) / memoryMs);
     let usualMs = 0;
-    // The largest that so many reach. Asked for with each message on a machine that is late, and therefore without a sorted copy.
+    // Find the `countMin`-th largest delay. This runs for every message on a slow machine, so avoid a sorted copy.
     for (const delay of delays) {
       const ms = faded(delay);
       if (ms <= usualMs) continue;

@@ -8,7 +8,7 @@ import type { RaftState } from "./state.ts";
 export function appendEntries(state: RaftState, message: AppendEntries): AppendOutcome {
   const { log } = state;
   const { previous, entries } = message;
-  // What is committed agrees with every later leader: an old message about it must not rewind anything (rule L6).
+  // Committed entries match every later leader's log, so a stale message must not rewind anything (rule L6).
   if (previous.index < log.commitIndex) {
     for (const id of [previous, ...entries]) assertAgreesWithCommitted(log, id);
     return { kind: "accepted", matchIndex: log.commitIndex };
@@ -21,7 +21,7 @@ export function appendEntries(state: RaftState, message: AppendEntries): AppendO
   }
   const { membership } = state;
   for (const entry of entries) {
-    // Entries that are there already stay, and so does what follows them, unless it really conflicts (rule L4).
+    // Keep existing entries and their successors unless there is an actual conflict (rule L4).
     if (log.matches(entry)) continue;
     if (entry.index <= log.lastIndex) {
       const { index: last, term: entryTerm } = log.last;
@@ -32,13 +32,14 @@ export function appendEntries(state: RaftState, message: AppendEntries): AppendO
     state.busyAt = state.now;
   }
   tellMembership(state, membership);
-  // Only up to here is the log known to be the leader's; beyond it may lie a stale tail (rule L3).
+  // The log is known to match the leader's only up to here; a stale tail may follow (rule L3).
   const matchIndex = previous.index + entries.length;
   commitUpTo(state, Math.min(message.commitIndex, matchIndex));
   if (message.unreadable !== undefined) {
     state.unreadable = { index: matchIndex + 1, reason: message.unreadable };
     return { kind: "unreadable", matchIndex };
   }
-  if (state.unreadable !== null && state.unreadable.index <= matchIndex) state.unreadable = null; // another leader had another one there
+  // A different leader replaced the unreadable entry.
+  if (state.unreadable !== null && state.unreadable.index <= matchIndex) state.unreadable = null;
   return { kind: "accepted", matchIndex };
 }

@@ -1,17 +1,20 @@
-/** The image of a snapshot on its way to one follower: a window of chunks that opens while they arrive, and closes when they do not. */
+/**
+ * Flow control for sending a snapshot to one follower. The window of chunks grows while they are acknowledged and
+ * shrinks on a stall.
+ */
 import { assert } from "../lib/assert.ts";
 import type { Millis, SnapshotInfo } from "./types.ts";
 
 export class ChunkWindow {
-  /** What the follower holds, from the beginning of the image. Only rises. */
+  /** The number of contiguous snapshot bytes that the follower has. Never decreases. */
   received = 0;
   /** Everything between `received` and `next` is in flight. */
   private next = 0;
-  /** Chunks that may be in flight: one at first and after a stall, then twice as many with each that arrives. */
+  /** Chunks allowed in flight: one initially and after a stall, doubling with each acknowledgement. */
   private window = 1;
-  /** `received` at the last look. */
+  /** `received` at the last stall check. */
   private receivedSeen = 0;
-  /** Looks without an arrival, and at which of them all is sent again. */
+  /** Stall checks without progress, and the count at which unacknowledged chunks are resent. */
   private stillLooks = 0;
   private againAt: number;
   private progressAt: Millis;
@@ -21,7 +24,7 @@ export class ChunkWindow {
     private readonly limits: {
       readonly chunkBytesMax: number;
       readonly inflightMax: number;
-      /** {@link resendLooks} of the transfer before it that came to nothing; 1 for the first. */
+      /** {@link resendLooks} of the previous, stalled transfer; 1 for the first transfer. */
       readonly resendLooks: number;
       readonly now: Millis;
     },
@@ -30,7 +33,7 @@ export class ChunkWindow {
     this.progressAt = limits.now;
   }
 
-  /** The next chunk to send; null while the window is full or all is sent. */
+  /** The next chunk to send; null if the window is full or everything was sent. */
   take(): { readonly offset: number; readonly length: number } | null {
     const { chunkBytesMax } = this.limits;
     const length = Math.min(chunkBytesMax, this.snapshot.bytes - this.next);
@@ -50,9 +53,10 @@ export class ChunkWindow {
   }
 
   /**
-   * A heartbeat was answered: what does not move may be lost, and is sent again, carefully. It may also be on a slow connection, on
-   * which heartbeats overtake it: so each time after twice as many looks, and the next chunk after twice as many as this one
-   * took, or the connection would be full of repeated chunks.
+   * Checks for a stall on a heartbeat response. Unacknowledged chunks may be lost, so they are resent with a window of
+   * one. They may also just be on a slow connection where heartbeats overtake them. To avoid filling it with
+   * duplicates, each resend waits twice as many checks as the last, and the next chunk gets twice as many checks as
+   * this one took.
    */
   look(): void {
     if (this.received !== this.receivedSeen) {
@@ -67,12 +71,12 @@ export class ChunkWindow {
     this.window = 1;
   }
 
-  /** After how many answered heartbeats without an arrival all is sent again. */
+  /** The number of heartbeat responses without progress after which unacknowledged chunks are resent. */
   get resendLooks(): number {
     return this.againAt;
   }
 
-  /** For how long nothing has arrived. */
+  /** The time since the transfer last made progress. */
   stalledMs(now: Millis): Millis {
     return now - this.progressAt;
   }

@@ -1,4 +1,4 @@
-/** What is committed: the leader counts copies, and followers learn the result (§5.3, §5.4.2). */
+/** Commitment: the leader counts replicas, and followers learn the result (§5.3, §5.4.2). */
 import { assert } from "../lib/assert.ts";
 import { ProaError } from "../lib/errors.ts";
 import type { Log } from "./log.ts";
@@ -29,7 +29,7 @@ export function maybeCommit(state: RaftState, leader: Leader): void {
   }
 }
 
-/** Tells that the entries from `first` up to the commit index are known to be committed. */
+/** Emits an event for the newly committed entries, from `first` to the commit index. */
 function tellCommitted(state: RaftState, first: Index, storedBy: readonly NodeId[]): void {
   const { index: last, term: entryTerm } = state.log.committed;
   state.tell({
@@ -45,7 +45,7 @@ function storedBy(state: RaftState, leader: Leader, index: Index): readonly Node
   );
 }
 
-/** Whether each follower that can be sent to knows the present commit index, or will hear it with entries that wait for it. */
+/** Whether every unpaused follower was sent the current commit index, or will get it with pending entries. */
 function followersKnowCommit({ log }: RaftState, leader: Leader): boolean {
   for (const { paused, nextIndex, commitIndexSent } of leader.progress.values())
     if (!paused && nextIndex > log.lastIndex && commitIndexSent < log.commitIndex) return false;
@@ -53,8 +53,8 @@ function followersKnowCommit({ log }: RaftState, leader: Leader): boolean {
 }
 
 /**
- * The last entry that a quorum has on disk. The configuration in force at an entry says which quorum that is (rule L15). Looks only
- * at entries that could be committed at present: a node that joined knows no configuration for entries from before.
+ * The last entry that a quorum has on disk. The configuration in effect at an entry defines its quorum (rule L15).
+ * Considers only entries that can be committed now: a node that joined has no configuration for earlier entries.
  */
 function quorumIndex(state: RaftState, leader: Leader): Index {
   const { log } = state;
@@ -74,7 +74,7 @@ export function matchIndexOf(leader: Leader, id: NodeId): Index {
   return leader.progress.get(id)?.matchIndex ?? 0;
 }
 
-/** Until an entry of its own term is committed, a leader does not know what is (rule R1). */
+/** A leader does not know the true commit index until an entry of its own term is committed (rule R1). */
 export function committedInTerm(state: RaftState): boolean {
   return state.log.termAt(state.log.commitIndex) === state.term;
 }
@@ -91,7 +91,9 @@ export function commitUpTo(state: RaftState, index: number): void {
     role.receiving = null;
 }
 
-/** An append that contradicts a committed entry means that an invariant is broken somewhere: stop, rather than follow or ignore it (rule L5). */
+/**
+ * An append that contradicts a committed entry means a broken invariant. Stop rather than apply or ignore it (rule L5).
+ */
 export function assertAgreesWithCommitted(log: Log, id: EntryId): void {
   if (id.index < log.firstIndex || id.index > log.commitIndex) return;
   if (log.matches(id)) return;

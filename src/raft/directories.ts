@@ -1,19 +1,23 @@
 /**
- * On which data directory a member counts (rule P13). A node that comes back on an empty, swapped or foreign directory has
- * forgotten its votes and what it acknowledged: counted again, it could give a second majority what the first one
- * promised. So the configuration binds voters to directories, and messages from any other directory are ignored.
+ * Binds members to their data directories (rule P13). A node that restarts on an empty, swapped or foreign directory
+ * has lost its votes and the entries it acknowledged. If it were counted again, it could join a second majority that
+ * contradicts the first. The configuration therefore binds voters to directories, and messages from any other directory
+ * are ignored.
  *
- * What has been promised is judged by the configuration that acts, committed or not: that can only be too strict, and a
- * node that was started again knows of nothing else. What comes from a leader is judged by what is committed alone: a
- * binding that was never committed may be overwritten by the log of a leader that it contradicts. And only what is
- * committed, and so true for ever, is reported to the node that it concerns.
+ * Votes and acknowledgements are checked against the active configuration, committed or not: this can only be too
+ * strict, and a restarted node knows no other. A leader's messages are checked against the committed configuration
+ * only, because that leader's log may overwrite an uncommitted binding that contradicts it. Only a committed, and
+ * therefore permanent, binding is reported to the affected node.
  */
 import { directoryOf, votersOf } from "./membership.ts";
 import type { DirectoryRefused, Message } from "./message.ts";
 import { tally } from "./quorum.ts";
 import type { RaftState } from "./state.ts";
 
-/** Whether the message comes from a directory that its sender does not count on. Tells the sender, if that is for ever. */
+/**
+ * Whether to drop a message because its sender is bound to another directory. Notifies the sender if the binding is
+ * committed.
+ */
 export function refuseDirectory(state: RaftState, message: Message): boolean {
   const { from, directory } = message;
   if (message.kind === "DirectoryRefused" || state.directoryOf(from) === directory) return false;
@@ -26,7 +30,7 @@ export function refuseDirectory(state: RaftState, message: Message): boolean {
   return true;
 }
 
-/** Whether it says what a leader says, and asks and promises nothing. */
+/** Whether this is a leader's message, as opposed to a request, vote or acknowledgement. */
 function speaksAsLeader({ kind }: Message): boolean {
   switch (kind) {
     case "AppendEntries":
@@ -41,15 +45,18 @@ function speaksAsLeader({ kind }: Message): boolean {
   }
 }
 
-/** Another node says that this one is bound to another directory. A refusal of an earlier directory of this node is out of date. */
+/**
+ * Records a peer's report that this node is bound to another directory. Ignores a stale report about an earlier
+ * directory.
+ */
 export function noteRefusal(state: RaftState, { from, refused }: DirectoryRefused): void {
   if (refused === state.options.directory) state.refusedBy.set(from, true);
 }
 
 /**
- * Whether this node's directory is refused for good: its own log says so, or another node does and the log does not contradict it.
- * If the log binds this node to the very directory that it is on, the other one may be mistaken, perhaps because it runs on the directory of
- * an earlier cluster: then a majority has to say so.
+ * Whether this node's directory is permanently rejected, either by its own log or by a peer that the log does not
+ * contradict. If the log binds this node to its current directory, the peer may be wrong, for example because it runs
+ * on an earlier cluster's directory. A majority must then agree.
  */
 export function isRefused(state: RaftState): boolean {
   const { id, options, membership, refusedBy } = state;

@@ -1,4 +1,4 @@
-/** A node without a leader asks whether it could win, and only then starts a term of its own (§5.2, thesis §9.6). */
+/** Campaigning: a node without a leader starts a new term only after winning a pre-vote (§5.2, thesis §9.6). */
 import { assert } from "../lib/assert.ts";
 import type { RequestPreVoteResponse, RequestVoteResponse } from "./message.ts";
 import { tally } from "./quorum.ts";
@@ -7,7 +7,7 @@ import type { Candidate, PreCandidate } from "./roles.ts";
 import type { RaftState } from "./state.ts";
 import { becomeCandidate, becomeFollower, becomeLeader, becomePreCandidate } from "./transitions.ts";
 
-/** Starts an election: with a pre-vote, or at once when the leader asked for it. Only some may (rule E8). */
+/** Starts an election with a pre-vote, which a leadership transfer skips. The node must be eligible (rule E8). */
 export function campaign(state: RaftState, { transfer }: { transfer: boolean }): void {
   assert(state.mayCampaign, "a node campaigns that may not");
   assert(state.role.kind !== "leader", "a leader campaigns");
@@ -16,7 +16,7 @@ export function campaign(state: RaftState, { transfer }: { transfer: boolean }):
   else becomePreCandidate(state);
 }
 
-/** Counts a pre-vote, if it answers this very campaign: a late one from an earlier campaign does not (rule E3). */
+/** Counts a pre-vote for the current campaign. Late responses to earlier campaigns are ignored (rule E3). */
 export function stepPreCandidate(state: RaftState, candidate: PreCandidate, message: RequestPreVoteResponse): void {
   if (message.campaignTerm !== state.term + 1) return;
   candidate.votes.set(message.from, message.granted);
@@ -28,7 +28,7 @@ export function stepPreCandidate(state: RaftState, candidate: PreCandidate, mess
 
 /** Counts a real vote. */
 export function stepCandidate(state: RaftState, candidate: Candidate, message: RequestVoteResponse): void {
-  // What one directory has voted must not be taken for the vote of another.
+  // Do not mix up votes that one node cast from different directories.
   const { from, granted, directory } = message;
   if ((candidate.directories.get(from) ?? directory) !== directory) return;
   candidate.directories.set(from, directory);
@@ -51,7 +51,7 @@ function decide(state: RaftState, candidate: Candidate): void {
     becomeFollower(state, { term: state.term, leader: null }, { reason: "refused", from: null });
 }
 
-/** The election was not decided in time: try again, beginning with the pre-vote. */
+/** Restarts with a pre-vote if the election timed out. */
 export function tickCandidate(state: RaftState): void {
   if (state.now >= state.electionDeadline) campaign(state, { transfer: false });
 }

@@ -1,4 +1,4 @@
-/** A follower takes the log from the leader of its term, and campaigns when it hears none (§5.2, §5.3). */
+/** A follower replicates the log of its term's leader, and campaigns if the leader is silent (§5.2, §5.3). */
 import { assert, unreachable } from "../lib/assert.ts";
 import { appendEntries } from "./append_entries.ts";
 import { commitUpTo } from "./commitment.ts";
@@ -11,7 +11,7 @@ import { followToRest } from "./quiescence.ts";
 import type { Follower } from "./roles.ts";
 import type { RaftState } from "./state.ts";
 
-/** Handles a message of the leader of this term. */
+/** Handles a message from the leader of this term. */
 export function stepFollower(
   state: RaftState,
   follower: Follower,
@@ -39,7 +39,7 @@ export function stepFollower(
       stepInstallSnapshot(state, follower, message);
       return;
     case "Heartbeat":
-      // The leader vouches only for what it knows us to store; still never commit more than the log holds (rule P15).
+      // The leader caps this at our match index, but never commit past the end of the log regardless (rule P15).
       commitUpTo(state, Math.min(message.commitIndex, state.log.lastIndex));
       state.send({
         kind: "HeartbeatResponse",
@@ -55,7 +55,7 @@ export function stepFollower(
   }
 }
 
-/** Campaigns if no leader was heard in time. Otherwise repeats the newest ReadIndex request, which may have been lost. */
+/** Campaigns on an election timeout. Otherwise resends the latest ReadIndex request, which may have been lost. */
 export function tickFollower(state: RaftState, follower: Follower): void {
   if (state.now >= state.electionDeadline) {
     state.tell({ kind: "election-timeout", facts: { leader: follower.leader, silentMs: state.leaderlessMs } });
@@ -63,7 +63,7 @@ export function tickFollower(state: RaftState, follower: Follower): void {
     else loseLeader(state, follower);
     return;
   }
-  // Said as in `Raft.deadline`: the difference of the times may be rounded below what their sum promised.
+  // Use the same expression as `Raft.deadline`: with rounding, a subtraction could miss that deadline.
   if (follower.readsAsked.size > 0 && state.now >= follower.readsAskedAt + state.options.heartbeatMs)
     sendReadIndex(state, follower, { lease: false });
 }
@@ -83,8 +83,8 @@ export function onLeaderDown(state: RaftState, follower: Follower): void {
 }
 
 /**
- * Learners never campaign, nor does a follower that is still receiving a snapshot (rule E8). They only forget the leader that they no longer
- * hear, and what has arrived of its snapshot.
+ * Learners never campaign, nor does a follower that is still receiving a snapshot (rule E8). They only forget the
+ * silent leader and discard any partial snapshot.
  */
 function loseLeader(state: RaftState, follower: Follower): void {
   giveUpReads(state);

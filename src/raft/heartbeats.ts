@@ -1,4 +1,4 @@
-/** Rounds of heartbeats, by which a leader keeps its followers and learns whether a quorum still follows (§5.2, thesis §6.2). */
+/** Heartbeat rounds, by which a leader maintains its leadership and checks its quorum (§5.2, thesis §6.2). */
 import { committedInTerm } from "./commitment.ts";
 import type { Progress } from "./progress.ts";
 import { quorumValue } from "./quorum.ts";
@@ -8,7 +8,7 @@ import type { Leader } from "./roles.ts";
 import type { RaftState } from "./state.ts";
 import type { Millis, NodeId } from "./types.ts";
 
-/** Begins a round of heartbeats. Its acknowledgements confirm all reads that wait, because they came before it (rule R2). */
+/** Starts a heartbeat round. Its acknowledgements confirm all waiting reads, which arrived before it (rule R2). */
 export function startRound(state: RaftState, leader: Leader): void {
   const contactAt = quorumContactAt(state, leader);
   state.timeouts.onLate(contactAt - leader.contactSeenAt - state.heartbeatMs, state.now);
@@ -33,10 +33,11 @@ export function startRound(state: RaftState, leader: Leader): void {
   maybeRest(state, leader);
 }
 
-/** Groups of spaces beat together, so that a node has one turn for all that it leads. */
+/** The groups of spaces align their heartbeats, so that a node sends them all in one loop iteration. */
 function nextBeat({ now, heartbeatMs, options }: RaftState): Millis {
   if (options.group === 0) return now + heartbeatMs;
-  return heartbeatMs * Math.ceil(now / heartbeatMs + 1 / 4); // no earlier than after a quarter, or a late one would be followed by the next
+  // Wait at least a quarter interval, or the next heartbeat would immediately follow a late one.
+  return heartbeatMs * Math.ceil(now / heartbeatMs + 1 / 4);
 }
 
 function tellIfLost(state: RaftState, peer: NodeId, progress: Progress): void {
@@ -71,12 +72,14 @@ export function sendHeartbeat(
   });
 }
 
-/** Whether a quorum answered within the time that a peer may be silent: otherwise another node may lead by now (rules E2 and E5). */
+/**
+ * Whether a quorum responded within the silence timeout. If not, another node may be leader by now (rules E2 and E5).
+ */
 export function hasQuorumContact(state: RaftState, leader: Leader): boolean {
   return state.now - quorumContactAt(state, leader) < state.silenceMs;
 }
 
-/** Since when at least one of a quorum has been silent. */
+/** The latest time since which a whole quorum has responded. */
 export function quorumContactAt(state: RaftState, leader: Leader): Millis {
   return quorumValue(state.membership, (id) =>
     id === state.id ? state.now : (leader.progress.get(id)?.contactAt ?? 0),

@@ -1,4 +1,4 @@
-/** The window of appends to one follower that are sent and not acknowledged, bounded in number and in bytes (rule L10). */
+/** The window of unacknowledged appends to one follower, bounded in count and in bytes (rule L10). */
 import { assert } from "../lib/assert.ts";
 import { RingQueue } from "../lib/ring_queue.ts";
 import type { Index } from "./types.ts";

@@ -1,4 +1,4 @@
-/** The receiver of InstallSnapshot: takes in the chunks of a snapshot, and begins the log anew after it (§7, thesis §5.1). */
+/** The receiver of InstallSnapshot: collects a snapshot's chunks and resets the log to follow it (§7, thesis §5.1). */
 import { assert } from "../lib/assert.ts";
 import { assertAgreesWithCommitted, commitUpTo } from "./commitment.ts";
 import { tellMembership } from "./membership_events.ts";
@@ -7,11 +7,11 @@ import type { Follower } from "./roles.ts";
 import type { RaftState } from "./state.ts";
 import type { EntryId, Index, NodeId, SnapshotInfo } from "./types.ts";
 
-/** Takes in a chunk, if it is the next of its transfer or the first of a newer one (rules S2 and S5). */
+/** Accepts a chunk if it is the next of the current transfer or the first of a newer one (rules S2 and S5). */
 export function stepInstallSnapshot(state: RaftState, follower: Follower, message: InstallSnapshot): void {
   const { log } = state;
   const { snapshot, session } = message;
-  // The log leads to the snapshot already: what follows in it stays, and all before is committed (rule S2).
+  // The log already has the snapshot's last entry: commit up to it and keep what follows (rule S2).
   if (log.matches(snapshot)) commitUpTo(state, snapshot.index);
   if (snapshot.index <= log.commitIndex) {
     assertAgreesWithCommitted(log, snapshot);
@@ -27,12 +27,15 @@ export function stepInstallSnapshot(state: RaftState, follower: Follower, messag
   if (receiving?.bytes === message.offset) {
     receiving.bytes += message.chunk.length;
     state.chunks.push(message);
-    if (receiving.bytes === message.bytes) return; // answered by whether it can be installed
+    if (receiving.bytes === message.bytes) return; // the response depends on whether the snapshot can be installed
   }
   answer(state, message, receiving?.bytes ?? null);
 }
 
-/** Whether the chunk belongs to an earlier transfer than the one under way: sessions of a leader rise, and so do its snapshots. */
+/**
+ * Whether the chunk is from a transfer older than the current one. A leader's sessions and snapshot indexes only
+ * increase.
+ */
 function isStale({ receiving }: Follower, { session, snapshot }: InstallSnapshot): boolean {
   if (receiving === null) return false;
   return session < receiving.session || (session === receiving.session && snapshot.index < receiving.snapshot.index);
@@ -53,7 +56,7 @@ function answer(state: RaftState, message: InstallSnapshot, received: number | n
   });
 }
 
-/** What the log holds is what counts (rule S6). */
+/** Reports success as an accepted append, because only the state of the log matters (rule S6). */
 function acknowledge(state: RaftState, to: { readonly from: NodeId; readonly session: number }, index: Index): void {
   state.send({
     kind: "AppendEntriesResponse",
@@ -70,7 +73,7 @@ export function canInstall({ role, log }: RaftState, snapshot: EntryId): boolean
   return snapshot.index > log.commitIndex && !log.matches(snapshot);
 }
 
-/** The log begins anew after the snapshot, with the configuration that it carries (rule S2). */
+/** Resets the log to start after the snapshot, with the snapshot's configuration (rule S2). */
 export function install(state: RaftState, snapshot: SnapshotInfo): void {
   const { role, log } = state;
   assert(canInstall(state, snapshot), "installed a snapshot that was not being received");
@@ -94,7 +97,7 @@ export function install(state: RaftState, snapshot: SnapshotInfo): void {
   acknowledge(state, { from: role.leader, session }, snapshot.index);
 }
 
-/** The image was damaged: the transfer begins again. */
+/** Discards a corrupt snapshot, so that the transfer restarts. */
 export function refuseInstall({ role }: RaftState, snapshot: EntryId): void {
   if (role.kind === "follower" && role.receiving?.snapshot.index === snapshot.index) role.receiving = null;
 }

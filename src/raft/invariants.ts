@@ -1,10 +1,13 @@
-/** What must hold of one node after every step, and between two steps; on in tests and in the simulator, too slow for production. */
+/**
+ * Invariants of one node, checked after each step and across steps. Enabled in tests and the simulator; too slow for
+ * production.
+ */
 import { assert } from "../lib/assert.ts";
 import { sameMembers } from "./membership.ts";
 import type { RaftState } from "./state.ts";
 import type { Index, NodeId, Role, Term } from "./types.ts";
 
-/** What {@link checkStep} compares with the next step. */
+/** The state that {@link checkStep} compares across a step. */
 export interface Snapshot {
   readonly term: Term;
   readonly vote: NodeId | null;
@@ -16,7 +19,7 @@ export interface Snapshot {
   readonly compactedIndex: Index;
 }
 
-/** The facts of a node that the next step is measured against. */
+/** Captures a node's state for comparison after the next step. */
 export function snapshotOf(state: Readonly<RaftState>): Snapshot {
   const { log } = state;
   return {
@@ -31,7 +34,7 @@ export function snapshotOf(state: Readonly<RaftState>): Snapshot {
   };
 }
 
-/** Asserts what must hold of a node at any moment. */
+/** Asserts the invariants that hold at all times. */
 export function checkState(state: Readonly<RaftState>): void {
   const { log, role } = state;
   assert(log.firstIndex <= log.appliedIndex + 1, "applied lies before the log");
@@ -64,7 +67,7 @@ export function checkState(state: Readonly<RaftState>): void {
   }
 }
 
-/** Asserts what must hold between two moments of one incarnation of a node. */
+/** Asserts the invariants that relate two states of the same incarnation of a node. */
 export function checkStep(before: Snapshot, state: Readonly<RaftState>): void {
   const { log } = state;
   assert(state.term >= before.term, "the term fell (I6)");

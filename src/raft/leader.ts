@@ -1,4 +1,4 @@
-/** What a leader does as time passes and at the end of each turn; it steps down when it cannot hold leadership (§5.2, thesis §6.2). */
+/** The leader's work on each tick and after each loop iteration, including stepping down (§5.2, thesis §6.2). */
 import { hasQuorumContact, quorumContactAt, startRound } from "./heartbeats.ts";
 import { sendTimeoutNow, transferFromRemoved } from "./leadership_transfer.ts";
 import { maybeBind, maybeEndChange } from "./membership_change.ts";
@@ -10,9 +10,9 @@ import { becomeFollower } from "./transitions.ts";
 import type { Millis } from "./types.ts";
 
 /**
- * Steps down without a quorum (thesis §6.2) or a disk (rule P16), ends a transfer that takes too long, and sends heartbeats.
- * A leader that could not run for a while sent none in that time, so that there was nothing to answer: it asks again before it
- * steps down (rule X2), but only once until a quorum answers, or a leader that always runs late would never step down.
+ * Steps down without a quorum (thesis §6.2) or a working disk (rule P16), times out a transfer, and sends heartbeats. A
+ * leader that was paused sent no heartbeats and so got no responses. It retries before stepping down (rule X2), but
+ * only once until a quorum responds; otherwise a leader that always runs late would never step down.
  */
 export function tickLeader(state: RaftState, leader: Leader): void {
   const hasPaused = state.now - leader.roundStartedAt > state.options.electionTimeoutMs / 2;
@@ -28,17 +28,19 @@ export function tickLeader(state: RaftState, leader: Leader): void {
     leader.transfer = null;
     state.tell({ kind: "transfer-failed", facts: { to: target } });
     if (!state.isVoter && wasSent) {
-      becomeFollower(state, { term: state.term, leader: null }, { reason: "removed", from: null }); // the target did not take over in time from a removed leader
+      // The target did not take over in time from this removed leader.
+      becomeFollower(state, { term: state.term, leader: null }, { reason: "removed", from: null });
       return;
     }
-    if (!state.isVoter) transferFromRemoved(state, leader); // perhaps to another voter: they are slow, and this node still leads them
+    // Possibly to another voter: they are slow, and this node is still leader.
+    if (!state.isVoter) transferFromRemoved(state, leader);
   }
   if (state.now < leader.heartbeatDeadline) return;
   if (leader.transfer !== null) leader.transfer.isSent = false;
   startRound(state, leader);
 }
 
-/** When a leader has something to do next. */
+/** The time of the leader's next timer. */
 export function leaderDeadline(state: RaftState, leader: Leader): Millis {
   return Math.min(
     leader.heartbeatDeadline,
@@ -48,7 +50,7 @@ export function leaderDeadline(state: RaftState, leader: Leader): Millis {
   );
 }
 
-/** Sends what the turn's inputs made necessary. */
+/** Sends the messages that this loop iteration's inputs require. */
 export function flushLeader(state: RaftState, leader: Leader): void {
   maybeEndChange(state, leader);
   maybeBind(state, leader);

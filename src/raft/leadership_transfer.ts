@@ -10,7 +10,7 @@ import type { Follower, Leader, Transfer } from "./roles.ts";
 import type { RaftState } from "./state.ts";
 import type { NodeId } from "./types.ts";
 
-/** Begins a transfer of leadership to `target`, or to the most caught-up voter. It ends by itself within the time that an election may take. */
+/** Starts a leadership transfer to `target`, or to the most caught-up voter. Times out after the campaign timeout. */
 export function startTransfer(state: RaftState, leader: Leader, target: NodeId | null): TransferStart {
   const to = target ?? mostCaughtUp(state, leader);
   const refuse = (reason: "alreadyLeader" | "unknownNode" | "learner" | "transferring"): TransferStart => ({
@@ -29,8 +29,9 @@ export function startTransfer(state: RaftState, leader: Leader, target: NodeId |
 }
 
 /**
- * A leader that the configuration leaves out hands over once that is committed: nothing new is proposed, and when all is
- * committed, the most caught-up voter gets a TimeoutNow. Until it has won, there is still a leader (thesis §4.2.2, rule M9).
+ * A removed leader transfers leadership once its removal is committed. It stops proposing and, when the whole log is
+ * committed, sends TimeoutNow to the most caught-up voter. It remains leader until that voter wins (thesis §4.2.2, rule
+ * M9).
  */
 export function transferFromRemoved(state: RaftState, leader: Leader): void {
   if (leader.transfer !== null) return;
@@ -45,7 +46,7 @@ function newTransfer(state: RaftState, target: NodeId): Transfer {
   return { target, deadline: state.now + state.campaignMs, isSent: false, wasSent: false };
 }
 
-/** The voter that stores most; of equals the one that was heard last. */
+/** The voter with the highest match index; ties go to the most recent contact. */
 function mostCaughtUp(state: RaftState, leader: Leader): NodeId | null {
   let best: { readonly id: NodeId; readonly progress: Progress } | null = null;
   for (const [id, progress] of leader.progress) {
@@ -57,12 +58,13 @@ function mostCaughtUp(state: RaftState, leader: Leader): NodeId | null {
   return best === null ? null : best.id;
 }
 
-/** Sends TimeoutNow once the target stores the whole log: before, it could not win (thesis §3.10). */
+/** Sends TimeoutNow once the target has the whole log, without which it could not win (thesis §3.10). */
 export function sendTimeoutNow(state: RaftState, leader: Leader): void {
   const { transfer } = leader;
   if (transfer === null || transfer.isSent) return;
   if (matchIndexOf(leader, transfer.target) !== state.log.lastIndex) return;
-  // The next leader does not send its log to a removed one: clients that wait here for a commit would never get an answer.
+  // The next leader does not replicate to a removed node, so clients waiting here for a commit would never get a
+  // response.
   if (!state.isVoter && state.log.commitIndex < state.log.lastIndex) return;
   if (!state.isVoter && !transfer.wasSent) transfer.deadline = state.now + state.campaignMs;
   if (!transfer.wasSent) state.tell({ kind: "transfer-ordered", facts: { to: transfer.target } });
@@ -71,7 +73,10 @@ export function sendTimeoutNow(state: RaftState, leader: Leader): void {
   state.send({ kind: "TimeoutNow", ...state.envelope(transfer.target) });
 }
 
-/** Campaigns at once, without a pre-vote: the leader itself asked for it (thesis §3.10, rule T2). A node that was removed meanwhile does not. */
+/**
+ * Campaigns immediately, without a pre-vote, at the leader's request (thesis §3.10, rule T2). A node that has since
+ * been removed ignores the request.
+ */
 export function stepTimeoutNow(state: RaftState, follower: Follower, message: TimeoutNow): void {
   if (follower.leader !== message.from || !state.isVoter || !state.mayCampaign || follower.receiving !== null) return;
   campaign(state, { transfer: true });

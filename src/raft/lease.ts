@@ -4,8 +4,8 @@
  * Each heartbeat states a duration. A voter that acknowledges the heartbeat neither votes nor campaigns for that long,
  * whatever its own election timeout is and even if the leader appears to be down. The duration never exceeds
  * `leaseMsMax`, which a restarted voter waits out (rule R6). Any quorum that could elect another leader contains such a
- * voter, so the lease runs from the start of the latest round that a quorum acknowledged (rule R4). TimeoutNow overrides
- * the voters' wait, so a transfer ends leases for the rest of the term (rule R5).
+ * voter, so the lease runs from the start of the latest round that a quorum acknowledged (rule R4). TimeoutNow
+ * overrides the voters' wait, so a transfer ends leases for the rest of the term (rule R5).
  *
  * A lease delays failover. The leader therefore requests a lease only while clients use lease reads.
  *
@@ -22,11 +22,14 @@ interface Round {
   readonly startedAt: Millis;
 }
 
-/** Rounds are remembered at most so many times in a heartbeat: reads make thousands, and an earlier one does nearly as well. */
+/**
+ * At most this many rounds are recorded per heartbeat interval. Reads start thousands, and a slightly earlier round is
+ * nearly as good.
+ */
 const roundsPerHeartbeat = 8;
 
 export class Lease {
-  /** Rising. Those before the newest that a quorum answered are forgotten. */
+  /** In ascending order. Rounds before the latest quorum-acknowledged one are dropped. */
   private readonly rounds = new RingQueue<Round>();
   private isVoid = false;
   /** When a lease read last arrived. */
@@ -55,12 +58,12 @@ export class Lease {
     this.rounds.push(round);
   }
 
-  /** A TimeoutNow may be sent: no lease for the rest of the term, because that message may arrive at any time (rule R5). */
+  /** Disables leases for the rest of the term, because a TimeoutNow, once sent, may arrive at any time (rule R5). */
   end(): void {
     this.isVoid = true;
   }
 
-  /** Whether at `now` no other node can have been elected, if a quorum has answered round `ackedRound` (rule R4). */
+  /** Whether the lease is valid at `now`, given that a quorum acknowledged round `ackedRound` (rule R4). */
   holds(now: Millis, ackedRound: number, options: RaftOptions): boolean {
     if (this.isVoid) return false;
     while (this.rounds.length > 1 && this.rounds.at(1).round <= ackedRound) this.rounds.shift();

@@ -1,6 +1,6 @@
 /**
- * The log as the core sees it: its newest entries in memory, its terms as runs, and its positions. Decides nothing;
- * asserts what must hold between the positions.
+ * The core's view of the log: the newest entries in memory, the terms as runs, and the indexes. Makes no protocol
+ * decisions; asserts these invariants:
  *
  *     compacted < firstIndex ≤ appliedIndex + 1 ≤ commitIndex + 1 ≤ lastIndex + 1,   stableIndex ≤ lastIndex
  */
@@ -14,7 +14,7 @@ import type { Entry, EntryId, Index, LogReader, Membership, Restored, Term } fro
 /** A write that storage has not confirmed. */
 interface PendingWrite {
   readonly seq: number;
-  /** The last entry that this write makes durable. Lowered when the log is truncated while it is under way (rule P6). */
+  /** The last entry that this write makes durable. Lowered if the log is truncated during the write (rule P6). */
   lastIndex: Index;
 }
 
@@ -27,21 +27,21 @@ export class Log {
   private tailBytes = 0;
   private readonly writes = new RingQueue<PendingWrite>();
   private start: EntryId;
-  /** The last compacted entry that storage knows of. Never above the real one. */
+  /** The last compacted index passed to storage. Never exceeds the actual one. */
   private compactedWritten: Index;
 
   lastIndex: Index;
-  /** Known to be stored by a quorum. Only rises. */
+  /** Known to be stored by a quorum. Never decreases. */
   commitIndex: Index;
-  /** Handed out to be applied. Only rises; never above `commitIndex`. */
+  /** Handed out to be applied. Never decreases; at most `commitIndex`. */
   handedOutIndex: Index;
-  /** Reported as applied. Only rises; never above `handedOutIndex`. */
+  /** Reported as applied. Never decreases; at most `handedOutIndex`. */
   appliedIndex: Index;
-  /** Durable here: what this node may promise. Falls only with a truncation. */
+  /** Durable on this node, so it may be acknowledged. Decreases only on truncation. */
   stableIndex: Index;
-  /** Handed out to storage. Falls only with a truncation. */
+  /** Handed out to storage. Decreases only on truncation. */
   writtenIndex: Index;
-  /** Where the next write must cut the durable log first, or null. */
+  /** The index from which the next write must first truncate the durable log, or null. */
   truncateFrom: Index | null = null;
 
   constructor(
@@ -57,7 +57,7 @@ export class Log {
     this.stableIndex = restored.lastIndex;
     this.writtenIndex = restored.lastIndex;
     this.tailStart = restored.lastIndex + 1;
-    // What a snapshot holds is committed, and what a note in the log says. Of the rest only a leader can tell (rule P15).
+    // The snapshot and the log's commit marker are known to be committed. For the rest, wait for a leader (rule P15).
     this.commitIndex = Math.max(restored.snapshot.index, restored.committed?.index ?? 0);
     this.handedOutIndex = restored.snapshot.index;
     this.appliedIndex = restored.snapshot.index;
@@ -69,12 +69,12 @@ export class Log {
     );
   }
 
-  /** The last entry that is gone. */
+  /** The last compacted entry. */
   get compacted(): EntryId {
     return this.start;
   }
 
-  /** What the payloads of the entries in memory take. Bytes. */
+  /** The payload size of the entries in memory, in bytes. */
   get memoryBytes(): number {
     return this.tailBytes;
   }
@@ -83,7 +83,7 @@ export class Log {
     return this.start.index + 1;
   }
 
-  /** Also right for a log that is empty after its compacted prefix (rule E1). */
+  /** Also correct if compaction has left the log empty (rule E1). */
   get last(): EntryId {
     return { index: this.lastIndex, term: this.terms.termAt(this.lastIndex) };
   }
@@ -93,13 +93,13 @@ export class Log {
     return { index: this.commitIndex, term: this.terms.termAt(this.commitIndex) };
   }
 
-  /** The newest entry that is known to be committed and durable here; null while that is not known of any in the log. */
+  /** The newest entry known to be both committed and locally durable; null if the log has no such entry. */
   get committedHere(): EntryId | null {
     const index = Math.min(this.commitIndex, this.stableIndex);
     return index < this.firstIndex ? null : { index, term: this.terms.termAt(index) };
   }
 
-  /** Where the last terms of the log begin, `count` of them at most, in their order. */
+  /** The first entries of the log's last `count` terms (or fewer), in ascending order. */
   newestTerms(count: number): readonly EntryId[] {
     return this.terms.newest(count);
   }
@@ -109,7 +109,7 @@ export class Log {
     return this.terms.termAt(index);
   }
 
-  /** Whether the log has this very entry. */
+  /** Whether the log has an entry with this index and term. */
   matches({ index, term }: EntryId): boolean {
     return index >= this.start.index && index <= this.lastIndex && this.terms.termAt(index) === term;
   }
@@ -129,7 +129,7 @@ export class Log {
     this.lastIndex = entry.index;
   }
 
-  /** Drops everything from `index` on: only uncommitted entries may go, whatever a message says (rule L5). */
+  /** Drops everything from `index` on. Committed entries are never dropped, whatever a message requests (rule L5). */
   truncate(index: Index): void {
     assert(index > this.commitIndex, "cannot truncate committed entries");
     assert(index <= this.lastIndex, "nothing to truncate");
@@ -144,18 +144,19 @@ export class Log {
       for (const dropped of this.tail.splice(index - this.tailStart)) this.tailBytes -= dropped.payload.length;
     }
     if (index <= this.writtenIndex) {
-      this.truncateFrom = index; // below any earlier cut, which has lowered writtenIndex
+      this.truncateFrom = index; // below any earlier truncation point, which lowered writtenIndex
       this.writtenIndex = index - 1;
     }
     this.stableIndex = Math.min(this.stableIndex, index - 1);
-    // A write under way may still bring the old entries to disk; its completion must not vouch for their successors (rule P6).
+    // An in-flight write may still store the old entries. Its completion must not mark their replacements durable (rule
+    // P6).
     for (let i = 0; i < this.writes.length; i++) {
       const write = this.writes.at(i);
       write.lastIndex = Math.min(write.lastIndex, index - 1);
     }
   }
 
-  /** Forgets everything up to `index`: a snapshot stands for it. Only what is applied may go (rule S1). */
+  /** Drops everything up to `index`, which a snapshot covers. Only applied entries may be dropped (rule S1). */
   compactTo(index: Index): void {
     assert(index >= this.start.index, "compacted entries were compacted again");
     assert(index <= this.appliedIndex && index <= this.writtenIndex, "compacted entries that are not applied");
@@ -165,11 +166,11 @@ export class Log {
     this.dropFromTail(index + 1 - this.tailStart);
   }
 
-  /** Begins anew after `snapshot`, whose last entry the log does not have: nothing in it can be kept (rule S2). */
+  /** Resets the log to start after `snapshot`. The log lacks its last entry, so nothing can be kept (rule S2). */
   restart(snapshot: EntryId & { readonly membership: Membership }): void {
     assert(snapshot.index > this.commitIndex, "a snapshot ends before the commit index");
     assert(!this.matches(snapshot), "dropped a log that contains the last entry of the snapshot");
-    // Cuts all that storage holds, so that the new beginning finds an empty log.
+    // Truncate everything in storage, so that the new log starts empty.
     if (this.writtenIndex > this.compactedWritten || this.truncateFrom !== null)
       this.truncateFrom = this.compactedWritten + 1;
     this.start = { index: snapshot.index, term: snapshot.term };
@@ -183,7 +184,7 @@ export class Log {
     this.commitIndex = snapshot.index;
     this.handedOutIndex = snapshot.index;
     this.appliedIndex = snapshot.index;
-    // What is under way or durable belongs to the old log; it vouches for nothing of the new one (rule P6).
+    // In-flight and completed writes belong to the old log and make nothing in the new log durable (rule P6).
     this.stableIndex = 0;
     for (let i = 0; i < this.writes.length; i++) this.writes.at(i).lastIndex = 0;
   }
@@ -194,7 +195,7 @@ export class Log {
     this.commitIndex = index;
   }
 
-  /** The entries that storage has not been given, with the cut that comes first; afterwards they count as given. */
+  /** Returns the unwritten entries and the truncation that precedes them, and marks both as handed to storage. */
   takeUnwritten(seq: number): { readonly truncateFrom: Index | null; readonly entries: readonly Entry[] } {
     const entries = this.tail.slice(this.writtenIndex + 1 - this.tailStart);
     const { truncateFrom } = this;
@@ -209,7 +210,7 @@ export class Log {
     return this.writtenIndex < this.lastIndex || this.truncateFrom !== null;
   }
 
-  /** Writes that storage has not confirmed. */
+  /** Whether storage has unconfirmed writes. */
   get hasPendingWrites(): boolean {
     return this.writes.length > 0;
   }
@@ -224,7 +225,10 @@ export class Log {
     this.trimTail();
   }
 
-  /** The next committed entries to apply, at most `bytesMax` of payload but at least one, unless that is 0; empty if there are none. Copies are those from disk. */
+  /**
+   * The next committed entries to apply, up to `bytesMax` of payload but at least one. Empty if there are none or
+   * `bytesMax` is 0. `isCopy` is true for entries read from disk.
+   */
   takeCommitted(bytesMax: number): { readonly entries: readonly Entry[]; readonly isCopy: boolean } {
     if (this.handedOutIndex === this.commitIndex || bytesMax === 0) return nothingCommitted;
     const from = this.handedOutIndex + 1;
@@ -239,7 +243,10 @@ export class Log {
     this.trimTail();
   }
 
-  /** Entries of the log from memory, or from disk where they are older: both ends included, at least one, about `bytesMax` of payload and some thousands at most. */
+  /**
+   * Reads an inclusive range of entries from memory, or from disk if they are older. Returns at least one entry, and at
+   * most about `bytesMax` of payload or a few thousand entries.
+   */
   entries(range: { readonly from: Index; readonly to: Index; readonly bytesMax: number }): readonly Entry[] {
     const { from, bytesMax } = range;
     assert(from >= this.firstIndex && from <= range.to && range.to <= this.lastIndex, "entries outside the log");
@@ -257,7 +264,7 @@ export class Log {
     return entries;
   }
 
-  /** Lets go of the oldest entries in memory that are durable and applied, until half of the limit is left. */
+  /** Evicts the oldest entries that are durable and handed out to apply, until the tail is at half its limit. */
   private trimTail(): void {
     const { tailBytesMax } = this.options;
     if (this.tailBytes <= tailBytesMax && this.tail.length <= tailEntriesMax) return;
@@ -283,7 +290,10 @@ export class Log {
 
 const nothingCommitted = { entries: [], isCopy: false };
 
-/** Entries weigh more than their payload: this keeps thousands of empty ones from adding up to a message that no frame can carry (rule L13). */
+/**
+ * Each entry has overhead beyond its payload. This keeps thousands of empty entries from overflowing a frame (rule
+ * L13).
+ */
 const entriesAtOnceMax = 8192;
 
 /** Small entries cost memory beyond their payload: this bounds their number in the tail. */

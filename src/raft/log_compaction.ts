@@ -1,15 +1,15 @@
-/** What the log may forget because a snapshot stands for it (§7, thesis §5.1). */
+/** Log compaction: drops entries that a snapshot covers (§7, thesis §5.1). */
 import { assert } from "../lib/assert.ts";
 import type { RaftState } from "./state.ts";
 import type { Index, SnapshotInfo } from "./types.ts";
 
-/** Notes the snapshot that this node started from. */
+/** Records the snapshot that this node started from. */
 export function restoreSnapshot(state: RaftState, snapshot: SnapshotInfo): void {
   assert(state.snapshot === null && snapshot.index === state.log.appliedIndex, "not the snapshot that was recorded");
   state.snapshot = snapshot;
 }
 
-/** Notes a durable snapshot and compacts the log up to `compactTo`. */
+/** Records a durable snapshot and compacts the log up to `compactTo`. */
 export function takeSnapshot(state: RaftState, snapshot: SnapshotInfo, compactTo: Index): void {
   const { log } = state;
   assert(snapshot.index <= log.appliedIndex && log.matches(snapshot), "a snapshot holds unapplied entries (rule S1)");
@@ -32,7 +32,7 @@ export function takeSnapshot(state: RaftState, snapshot: SnapshotInfo, compactTo
   for (const progress of state.role.progress.values()) progress.onCompacted(log.firstIndex);
 }
 
-/** The least index from which every follower that answers can go on: what follows it must stay in the log. */
+/** The lowest index from which a responsive follower needs to continue. Later entries must stay in the log. */
 export function neededIndex({ role, now, options }: RaftState): Index {
   if (role.kind !== "leader") return Infinity;
   let needed = Infinity;

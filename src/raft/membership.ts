@@ -1,22 +1,22 @@
-/** What a configuration says about a node, and which one follows it when another is wanted. Pure; knows no log. */
+/** Queries on configurations, and the transitions between them. Pure; independent of the log. */
 import { assert } from "../lib/assert.ts";
 import type { DirectoryNumber, Membership, NodeId, Server } from "./types.ts";
 
-/** The voters and learners that are wanted. A member that is neither leaves for good. */
+/** The desired voters and learners. A member in neither list is removed permanently. */
 export interface MembershipTarget {
   readonly voters: readonly NodeId[];
   readonly learners: readonly NodeId[];
-  /** Where new members listen, and members that have moved. */
+  /** The addresses of new members and of members that have moved. */
   readonly servers: readonly Server[];
 }
 
-/** Turns configurations into the payloads of entries and back; what it reads it checks. */
+/** Converts configurations to and from entry payloads. Decoding validates. */
 export interface MembershipCodec {
   readonly encode: (membership: Membership) => Uint8Array;
   readonly decode: (payload: Uint8Array) => Membership;
 }
 
-/** A configuration that is not joint: the first one of a group. Sorts what it is given. */
+/** Creates a group's initial, non-joint configuration. Sorts its inputs. */
 export function newMembership(members: {
   readonly voters: readonly NodeId[];
   readonly learners?: readonly NodeId[];
@@ -33,15 +33,15 @@ export function newMembership(members: {
   };
 }
 
-/** What a node knows that is to join a cluster: nothing, until it receives the log. */
+/** The empty configuration of a joining node, until it receives the log. */
 export const noMembership: Membership = newMembership({ voters: [] });
 
-/** Whether two majorities decide. */
+/** Whether decisions need two majorities. */
 export function isJoint(membership: Membership): boolean {
   return membership.outgoing.length > 0;
 }
 
-/** Whether a majority that `id` belongs to decides: of the voters, or of those that are being left. */
+/** Whether `id` is a voter in the incoming or the outgoing half. */
 export function isVoter({ voters, outgoing }: Membership, id: NodeId): boolean {
   return voters.includes(id) || outgoing.includes(id);
 }
@@ -56,13 +56,13 @@ export function membersOf(membership: Membership): readonly NodeId[] {
   return union(votersOf(membership), membership.learners);
 }
 
-/** The directory that `id` is bound to; 0 if to none. */
+/** The directory that `id` is bound to; 0 if it is unbound. */
 export function directoryOf({ directories }: Membership, id: NodeId): DirectoryNumber {
   for (const binding of directories) if (binding.id === id) return binding.directory;
   return 0;
 }
 
-/** Whether both have the same members at the same addresses: they may differ in bindings to directories alone. */
+/** Whether both have the same members at the same addresses, ignoring directory bindings. */
 export function sameMembers(left: Membership, right: Membership): boolean {
   if (left === right) return true;
   return (
@@ -75,8 +75,8 @@ export function sameMembers(left: Membership, right: Membership): boolean {
 }
 
 /**
- * The first step from `current` to `target`: one step is enough where the voters stay, and otherwise both majorities decide
- * until {@link membershipAfter} ends it. One path for every change of voters, so that there is only one to prove.
+ * The first step from `current` to `target`. If the voters are unchanged, it is the only step. Otherwise the result is
+ * joint until {@link membershipAfter} ends it. All voter changes take this path, so only one needs proving.
  */
 export function membershipTowards(current: Membership, target: MembershipTarget): Membership {
   assert(!isJoint(current), "a change began during another one");
@@ -91,14 +91,14 @@ export function membershipTowards(current: Membership, target: MembershipTarget)
   });
 }
 
-/** What a joint configuration ends in. */
+/** The configuration that follows a joint one. */
 export function membershipAfter(joint: Membership): Membership {
   assert(isJoint(joint), "ended a configuration that is not joint");
   const { voters, learners, learnersNext } = joint;
   return completed(joint, [], { voters, outgoing: [], learners: union(learners, learnersNext), learnersNext: [] });
 }
 
-/** The configuration of `members` that follows `before`: a member that is no longer in it is retired, and its address forgotten. */
+/** The configuration of `members` that follows `before`. Removed members are retired and their addresses dropped. */
 function completed(
   before: Membership,
   moved: readonly Server[],
@@ -117,7 +117,7 @@ function completed(
   };
 }
 
-/** Whether both, ascending, name the same ids. */
+/** Whether two ascending lists hold the same ids. */
 export function sameIds(left: readonly NodeId[], right: readonly NodeId[]): boolean {
   return left.length === right.length && left.every((id, position) => id === right[position]);
 }

@@ -1,6 +1,6 @@
 /**
- * The leader's part in a change of the configuration: what it refuses, how a change that has begun is brought to its end, and
- * what becomes of a leader that the change removes (thesis §4).
+ * The leader's side of a membership change: validating it, completing it, and handling the leader's own removal (thesis
+ * §4).
  */
 import { committedInTerm } from "./commitment.ts";
 import { transferFromRemoved } from "./leadership_transfer.ts";
@@ -24,13 +24,18 @@ import type { Leader } from "./roles.ts";
 import type { RaftState } from "./state.ts";
 import type { DirectoryNumber, Membership, NodeId } from "./types.ts";
 
-/** The most members of a cluster, during a change, too: each costs the leader a stream, and majorities grow slow. */
+/**
+ * The maximum cluster size, also during a change. Each member costs the leader a stream, and large quorums are slow.
+ */
 const membersMax = 64;
 
-/** The most ids that can have left, because a configuration carries them for ever. */
+/** The maximum number of retired ids, which every later configuration must carry. */
 const retiredMax = 0xffff;
 
-/** Puts the first step towards `target` into the log, where it acts at once (rule M1), or says why not. */
+/**
+ * Appends the first step towards `target`, which takes effect immediately (rule M1), or returns the reason for
+ * rejection.
+ */
 export function changeMembership(state: RaftState, leader: Leader, target: MembershipTarget): MembershipProposal {
   const refusal = refusalOf(state, leader, target);
   if (refusal !== null) return { ok: false, leader: state.id, ...refusal };
@@ -38,7 +43,7 @@ export function changeMembership(state: RaftState, leader: Leader, target: Membe
   return { ok: true, id: state.log.last };
 }
 
-/** What {@link changeMembership} would say, and what the configuration would be in the end. Changes nothing. */
+/** A dry run of {@link changeMembership} that also returns the final configuration. */
 export function planMembership(state: RaftState, leader: Leader, target: MembershipTarget): MembershipPlan {
   const refusal = refusalOf(state, leader, target);
   if (refusal !== null) return { ok: false, leader: state.id, ...refusal };
@@ -56,7 +61,7 @@ function refusalOf(state: RaftState, leader: Leader, target: MembershipTarget): 
   const refuse = (reason: MembershipRefusal, nodes: readonly NodeId[] = []): Refusal => ({ reason, nodes });
   if (leader.transfer !== null) return refuse("transferring");
   if (!committedInTerm(state)) return refuse("notReady");
-  // A configuration that only binds members to directories leaves all quorums as they are, and delays no change.
+  // A configuration that only binds members to directories changes no quorum, so it does not block a change.
   if (isJoint(membership) || log.memberships.changedIndex > log.commitIndex) return refuse("changing");
   if (target.voters.length === 0) return refuse("noVoters");
   const retired = [...target.voters, ...target.learners].filter((id) => membership.retired.includes(id));
@@ -67,7 +72,10 @@ function refusalOf(state: RaftState, leader: Leader, target: MembershipTarget): 
   return refusalOfVoters(state, leader, target.voters);
 }
 
-/** New voters must be caught up, and a majority of all must answer: a cluster must not come to depend on nodes that may never answer (rule M8). */
+/**
+ * New voters must be caught up, and a majority of the target voters must be responsive. Otherwise the cluster could
+ * come to depend on nodes that never respond (rule M8).
+ */
 function refusalOfVoters(state: RaftState, leader: Leader, voters: readonly NodeId[]): Refusal | null {
   const added = voters.filter((id) => !state.membership.voters.includes(id));
   const lagging = added.filter((id) => !isCaughtUp(state, leader, id));
@@ -76,7 +84,7 @@ function refusalOfVoters(state: RaftState, leader: Leader, voters: readonly Node
   return voters.length - silent.length < majority(voters.length) ? { reason: "quorumLost", nodes: silent } : null;
 }
 
-/** Whether it answered within the time that a peer may be silent. */
+/** Whether `id` responded within the silence timeout. */
 function isThere(state: RaftState, leader: Leader, id: NodeId): boolean {
   if (id === state.id) return true;
   const progress = leader.progress.get(id);
@@ -84,8 +92,8 @@ function isThere(state: RaftState, leader: Leader, id: NodeId): boolean {
 }
 
 /**
- * Whether a learner may become a voter: it is there and stores all that the log held an election timeout ago, or the time
- * before. So its last round of catching up took no longer than an election (thesis §4.2.1).
+ * Whether a learner may be promoted: it is responsive and has everything that the log held one to two election timeouts
+ * ago. Its last catch-up round thus took no longer than an election (thesis §4.2.1).
  */
 function isCaughtUp(state: RaftState, leader: Leader, id: NodeId): boolean {
   const progress = leader.progress.get(id);
@@ -93,18 +101,21 @@ function isCaughtUp(state: RaftState, leader: Leader, id: NodeId): boolean {
   return progress.matchIndex >= leader.pastLastIndex.earlier;
 }
 
-/** Leaves a joint configuration once it is committed (rule M5), and transfers leadership away from a leader that the change removed (rule M9). */
+/**
+ * Leaves a joint configuration once it is committed (rule M5), and transfers leadership away from a leader that the
+ * change removed (rule M9).
+ */
 export function maybeEndChange(state: RaftState, leader: Leader): void {
   const { membership, log } = state;
-  // A leader that has committed nothing cannot know by which quorum the joint configuration it found was committed.
+  // Until it commits in its own term, a leader cannot know which quorum committed an inherited joint configuration.
   if (log.memberships.currentIndex > log.commitIndex || !committedInTerm(state)) return;
   notifyRemoved(state, leader);
   if (!state.isVoter) transferFromRemoved(state, leader);
-  // During a transfer of leadership nothing is proposed; the next leader ends the change.
+  // Nothing is proposed during a leadership transfer; the next leader completes the change.
   else if (isJoint(membership) && leader.transfer === null) adopt(state, leader, membershipAfter(membership));
 }
 
-/** Tells removed nodes that they are. Otherwise they would learn it only after an election timeout, and so would their clients. */
+/** Notifies removed nodes. Otherwise they and their clients would find out only after an election timeout. */
 function notifyRemoved(state: RaftState, leader: Leader): void {
   for (const id of leader.leaving) {
     if (!state.hasLeft(id)) continue;
@@ -114,9 +125,9 @@ function notifyRemoved(state: RaftState, leader: Leader): void {
 }
 
 /**
- * Binds the voters that were heard to their directories (rule P13): from then on, they count on no other. Voters and
- * therefore quorums stay as they are, so it needs no other entry to be committed first (rule M3), and holds up no
- * change; it only waits for what is under way, and so takes all together that were heard meanwhile.
+ * Binds voters that have responded to their directories (rule P13); afterwards they count only on that directory.
+ * Quorums do not change, so a binding needs no prior commit in this term (rule M3) and blocks no membership change. It
+ * only waits for changes in flight, and so batches all voters that responded in the meantime.
  */
 export function maybeBind(state: RaftState, leader: Leader): void {
   const { membership, log } = state;
@@ -131,12 +142,12 @@ function hasHeardUnbound(state: RaftState, leader: Leader, membership: Membershi
   );
 }
 
-/** The directory that `id` was heard from by this leader; 0 if it was not. */
+/** The directory from which `id` responded to this leader; 0 if it has not responded. */
 function heardDirectory(state: RaftState, leader: Leader, id: NodeId): DirectoryNumber {
   return id === state.id ? state.options.directory : (leader.progress.get(id)?.directory ?? 0);
 }
 
-/** `membership` with every voter bound that was heard. */
+/** `membership` with a binding for every voter that has responded. */
 function bound(state: RaftState, leader: Leader, membership: Membership): Membership {
   if (!hasHeardUnbound(state, leader, membership)) return membership;
   const directories = new Map(membership.directories.map(({ id, directory }) => [id, directory]));
@@ -150,7 +161,7 @@ function bound(state: RaftState, leader: Leader, membership: Membership): Member
   };
 }
 
-/** Appends a configuration, with the bindings that are known, and follows it from then on. */
+/** Appends a configuration, including all known bindings, and puts it into effect. */
 function adopt(state: RaftState, leader: Leader, membership: Membership): void {
   const before = state.membership;
   appendEntry(state, "membership", state.options.codec.encode(bound(state, leader, membership)));
@@ -165,5 +176,6 @@ function adopt(state: RaftState, leader: Leader, membership: Membership): void {
     if (id === state.id || leader.progress.has(id)) continue;
     leader.progress.set(id, newProgress(state, { session: ++leader.sessions, directory: 0 }));
   }
-  confirmReads(state, leader); // only removed nodes may have been missing, and no further acknowledgement may come
+  // The reads may have been waiting only for removed nodes, so no further acknowledgement may come.
+  confirmReads(state, leader);
 }

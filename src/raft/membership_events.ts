@@ -1,9 +1,9 @@
-/** Tells which configuration a node follows, once that is another one. */
+/** Emits an event when a node's active configuration changes. */
 import { sameMembers } from "./membership.ts";
 import type { RaftState } from "./state.ts";
 import type { Membership } from "./types.ts";
 
-/** To be called after the log has changed. Most changes leave the configuration as it is, `before`. */
+/** Call after the log changes. Does nothing in the usual case that the configuration is still `before`. */
 export function tellMembership(state: RaftState, before: Membership): void {
   const { membership, log } = state;
   if (membership === before) return;

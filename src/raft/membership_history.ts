@@ -1,12 +1,12 @@
 /**
- * The configurations that a log leads through, each in force from its own entry on, committed or not (thesis §4.1, rule M1).
- * Follows the log: what is appended acts, and what is truncated never was.
+ * The configurations in the log. Each is in effect from its own entry on, committed or not (thesis §4.1, rule M1).
+ * Appending a configuration activates it, and truncating it rolls it back.
  */
 import { assert } from "../lib/assert.ts";
 import { sameMembers, type MembershipCodec } from "./membership.ts";
 import type { Entry, Index, Membership, Restored } from "./types.ts";
 
-/** A configuration and the first and last entry that it decides about. */
+/** A configuration and the inclusive range of entries that it governs. */
 export interface MembershipSpan {
   readonly membership: Membership;
   readonly from: Index;
@@ -16,12 +16,12 @@ export interface MembershipSpan {
 interface Configured {
   readonly index: Index;
   readonly membership: Membership;
-  /** The entry since which its members are what they are: its own, unless it only binds some to their directories. */
+  /** The entry that last changed the members: this one, unless it only adds directory bindings. */
   readonly changedIndex: Index;
 }
 
 export class MembershipHistory {
-  /** Invariant: indexes rise strictly. The first one was in force before the log begins; the last one acts. */
+  /** Invariant: indexes strictly increase. The first element predates the log; the last is active. */
   private readonly list: Configured[];
 
   constructor(
@@ -33,12 +33,12 @@ export class MembershipHistory {
     for (const entry of restored.memberships) this.append(entry);
   }
 
-  /** The configuration that acts. */
+  /** The active configuration. */
   get current(): Membership {
     return this.newest.membership;
   }
 
-  /** The entry of the configuration that acts; the compacted one or 0 when it is older than the log. */
+  /** The index of the active configuration; the compacted index or 0 if it predates the log. */
   get currentIndex(): Index {
     return this.newest.index;
   }
@@ -48,7 +48,7 @@ export class MembershipHistory {
     return this.newest.changedIndex;
   }
 
-  /** The configuration that was in force at `index`, which must not lie before the compacted entry. */
+  /** The configuration in effect at `index`, which must not precede the compacted entry. */
   at(index: Index): Membership {
     for (let i = this.list.length - 1; i >= 0; i--) {
       const configured = this.list[i];
@@ -57,12 +57,12 @@ export class MembershipHistory {
     assert(false, "the configuration of a compacted entry");
   }
 
-  /** The configuration at `index` and all that follow it: one of them will turn out to have been in force. */
+  /** The configuration at `index` and all later ones. Any of them may turn out to be the committed one. */
   since(index: Index): readonly Membership[] {
     return [this.at(index), ...this.list.filter((later) => later.index > index).map((later) => later.membership)];
   }
 
-  /** The configurations that decide about the entries from `from` to `to`, newest first (rule L15). */
+  /** The configurations that govern the entries from `from` to `to`, newest first (rule L15). */
   *spans({ from, to }: { readonly from: Index; readonly to: Index }): Iterable<MembershipSpan> {
     let last = to;
     for (let i = this.list.length - 1; i >= 0 && last >= from; i--) {
@@ -74,7 +74,7 @@ export class MembershipHistory {
     }
   }
 
-  /** Takes the configuration of an entry that was appended to the log. */
+  /** Records the configuration of a newly appended entry. */
   append({ index, payload }: Entry): void {
     assert(index > this.newest.index, "a configuration came out of order");
     const membership = this.codec.decode(payload);
@@ -82,12 +82,12 @@ export class MembershipHistory {
     this.list.push({ index, membership, changedIndex });
   }
 
-  /** Rolls back to what was in force before entry `index`, which is dropped with all that follow. */
+  /** Rolls back the configurations at `index` and later. */
   truncateFrom(index: Index): void {
     while (this.list.length > 1 && this.newest.index >= index) this.list.pop();
   }
 
-  /** Forgets what was no longer in force at `index`: the log begins after it. */
+  /** Drops configurations that were superseded by `index`, after which the log now starts. */
   compactTo(index: Index): void {
     const gone = this.list.filter((configured) => configured.index <= index);
     const last = gone.at(-1);
@@ -95,7 +95,7 @@ export class MembershipHistory {
     this.list.splice(0, gone.length, { ...last, index });
   }
 
-  /** Begins anew with the configuration of a snapshot, joint or not (rule M12). */
+  /** Resets the history to a snapshot's configuration, which may be joint (rule M12). */
   reset({ index, membership }: Pick<Configured, "index" | "membership">): void {
     this.list.splice(0, this.list.length, { index, membership, changedIndex: index });
   }

@@ -1,6 +1,6 @@
 /**
- * What nodes say to each other: one variant for each remote procedure call of the paper and each answer, nothing local.
- * Any message may be lost, repeated, delayed and reordered; nothing here relies on the transport.
+ * Messages between nodes: one variant for each RPC of the paper and each response, and no local messages. Any message
+ * may be lost, duplicated, delayed or reordered; nothing here relies on transport guarantees.
  */
 import type { DirectoryNumber, Entry, EntryId, GroupId, Index, Membership, NodeId, Term } from "./types.ts";
 
@@ -8,9 +8,9 @@ interface Envelope {
   readonly group: GroupId;
   readonly from: NodeId;
   readonly to: NodeId;
-  /** The sender's current term, but for pre-votes: those carry the term that the sender would campaign in. */
+  /** The sender's current term, except that pre-votes carry the term in which the sender would campaign. */
   readonly term: Term;
-  /** The data directory that the sender's promises are kept in (rule P13). */
+  /** The data directory that stores the sender's votes and log (rule P13). */
   readonly directory: DirectoryNumber;
 }
 
@@ -20,11 +20,11 @@ export interface RequestPreVote extends Envelope {
   readonly lastLog: EntryId;
 }
 
-/** `term` is the campaign's when granted, else the receiver's own, so that a candidate that lags learns it (rule E4). */
+/** `term` is the campaign's if granted. Otherwise it is the voter's, so a lagging candidate learns it (rule E4). */
 export interface RequestPreVoteResponse extends Envelope {
   readonly kind: "RequestPreVoteResponse";
   readonly granted: boolean;
-  /** The campaign this answers: the term that the request named. */
+  /** The term in the request, which identifies the campaign. */
   readonly campaignTerm: Term;
 }
 
@@ -32,34 +32,37 @@ export interface RequestPreVoteResponse extends Envelope {
 export interface RequestVote extends Envelope {
   readonly kind: "RequestVote";
   readonly lastLog: EntryId;
-  /** Set by a candidate that got a TimeoutNow: receivers vote although they hear a leader (rule T2). */
+  /** Set by a candidate that received TimeoutNow: voters respond even if they have a live leader (rule T2). */
   readonly transfer: boolean;
 }
 
-/** Leaves only after the vote is on disk, a refusal too (rule P1). */
+/** Sent only after the vote is on disk, even if it is a rejection (rule P1). */
 export interface RequestVoteResponse extends Envelope {
   readonly kind: "RequestVoteResponse";
   readonly granted: boolean;
 }
 
-/** §5.3. `entries` follow `previous` without a gap. Empty while the leader probes or only has to tell the commit index. */
+/** §5.3. `entries` follow `previous` without a gap, and are empty in a probe or a commit index update. */
 export interface AppendEntries extends Envelope {
   readonly kind: "AppendEntries";
   readonly previous: EntryId;
   readonly entries: readonly Entry[];
   readonly commitIndex: Index;
   /**
-   * Never sent: the driver that received the message says why there are no more entries, although more came. The next one was made by a
-   * newer program, and must not reach the log of one that cannot apply it (rule X4).
+   * Never sent. The receiving driver sets it to the reason why it cut `entries` short: the next entry was written by a
+   * newer version and must not enter the log of a node that cannot apply it (rule X4).
    */
   readonly unreadable?: string;
-  /** Names the leader's view of this receiver; echoed by answers, which count for no other (rule L11). */
+  /**
+   * Identifies the leader's progress state for this receiver. Responses echo it and count only in that session (rule
+   * L11).
+   */
   readonly session: number;
 }
 
 /**
- * What the receiver's log holds. Says what is stored, never which request it answers, so that repeats and
- * reordering do no harm (rule L7).
+ * Reports the state of the receiver's log rather than the result of a particular request, so that duplication and
+ * reordering are harmless (rule L7).
  */
 export interface AppendEntriesResponse extends Envelope {
   readonly kind: "AppendEntriesResponse";
@@ -72,50 +75,53 @@ export interface AppendEntriesResponse extends Envelope {
 export type AppendOutcome =
   /** The log agrees with the leader's up to `matchIndex`, on disk. */
   | { readonly kind: "accepted"; readonly matchIndex: Index }
-  /** The same, and the next entry is one that the receiver cannot read: it can take it no sooner than as another program. */
+  /** Like `accepted`, but the receiver cannot read the next entry until it is upgraded. */
   | { readonly kind: "unreadable"; readonly matchIndex: Index }
   /**
-   * No entry `previousIndex` of the leader's term there. `hint` is the last entry of the receiver that may still
-   * agree: the leader skips all between at once (rule L9).
+   * The receiver has no entry at `previousIndex` with the leader's term. `hint` is its last entry that may still match;
+   * the leader skips everything in between (rule L9).
    */
   | { readonly kind: "rejected"; readonly previousIndex: Index; readonly hint: EntryId };
 
 /**
- * A piece of the image of a snapshot, for a follower that needs entries which are gone (thesis §5.1, figure 5.3). Sender's
- * term, session and snapshot together name one transfer; each begins at offset 0 (rule S5).
+ * One chunk of a snapshot, for a follower that needs compacted entries (thesis §5.1, figure 5.3). Term, session and
+ * snapshot together identify a transfer. Each transfer starts at offset 0 (rule S5).
  */
 export interface InstallSnapshot extends Envelope {
   readonly kind: "InstallSnapshot";
   readonly session: number;
-  /** The last entry that the snapshot stands for. */
+  /** The last entry that the snapshot covers. */
   readonly snapshot: EntryId;
-  /** The configuration there (rule M12). */
+  /** The configuration at that entry (rule M12). */
   readonly membership: Membership;
-  /** The length of the whole image. */
+  /** The total size of the snapshot data. */
   readonly bytes: number;
-  /** Where `chunk` lies in it. */
+  /** The offset of `chunk` in the snapshot data. */
   readonly offset: number;
-  /** Never empty; the last one ends where the image does. */
+  /** Never empty. The last chunk ends at `bytes`. */
   readonly chunk: Uint8Array;
 }
 
-/** Says how far a transfer has come. Its end is reported by an {@link AppendEntriesResponse}: what counts is what the log holds. */
+/**
+ * Reports a transfer's progress. Completion is reported by an {@link AppendEntriesResponse}, because only the state of
+ * the log matters.
+ */
 export interface InstallSnapshotResponse extends Envelope {
   readonly kind: "InstallSnapshotResponse";
   readonly session: number;
   readonly boot: number;
-  /** Of the snapshot. */
+  /** The snapshot's index. */
   readonly index: Index;
-  /** How much of the image the receiver holds, without a gap; null when it holds nothing and awaits the beginning. */
+  /** The number of contiguous bytes received; null if the receiver has none and is waiting for the first chunk. */
   readonly received: number | null;
 }
 
-/** Keeps followers from campaigning, and confirms the leader to waiting reads. */
+/** Keeps followers from campaigning, and confirms leadership for pending reads. */
 export interface Heartbeat extends Envelope {
   readonly kind: "Heartbeat";
   /** Never above what the receiver is known to store (rule L3). */
   readonly commitIndex: Index;
-  /** A number that the leader makes anew for each round, so that no older acknowledgement confirms a read (rule R2). */
+  /** Unique to each round, so that an older acknowledgement cannot confirm a read (rule R2). */
   readonly round: number;
   readonly session: number;
   /**
@@ -123,13 +129,13 @@ export interface Heartbeat extends Envelope {
    * receiver's election timeout.
    */
   readonly leaseMs?: number;
-  /** Whether the leader offers to rest, and sends nothing more once all have agreed: only in groups of spaces besides `default`. */
+  /** Whether the leader proposes to quiesce; it stops sending once all agree. Only for spaces other than `default`. */
   readonly rests?: boolean;
 }
 
 export interface HeartbeatResponse extends Envelope {
   readonly kind: "HeartbeatResponse";
-  /** Whether the sender rests from now on. */
+  /** Whether the sender is now quiescent. */
   readonly rests?: boolean;
   readonly round: number;
   readonly session: number;
@@ -142,17 +148,17 @@ export interface ReadIndex extends Envelope {
   /** Numbers the requests of one incarnation; echoed. A repeated request keeps its number. */
   readonly request: number;
   readonly boot: number;
-  /** Whether the leader may answer from its lease, if it has one. */
+  /** Whether the leader may respond from its lease, if it has one. */
   readonly lease: boolean;
 }
 
-/** Good for the question that it names and for all that were asked before, of those that allow a lease if it rests on one. */
+/** Answers the given request and all earlier ones. A lease-based response answers only those that allow a lease. */
 export interface ReadIndexResponse extends Envelope {
   readonly kind: "ReadIndexResponse";
   readonly request: number;
   readonly boot: number;
   readonly index: Index;
-  /** Whether it rests on the leader's lease: then it answers only reads that allow that. */
+  /** Whether the index is based on the leader's lease, and so is valid only for lease reads. */
   readonly lease: boolean;
 }
 
@@ -162,26 +168,26 @@ export interface TimeoutNow extends Envelope {
 }
 
 /**
- * The answer to any request of a node that was removed: it may never learn that from its own log (rule M11). The term
- * means nothing.
+ * The response to a request from a removed node, which may never learn of its removal from its own log (rule M11). The
+ * term is ignored.
  */
 export interface Removed extends Envelope {
   readonly kind: "Removed";
 }
 
 /**
- * Answers a member that speaks from another data directory than the one that it is bound to, as the sender knows to be
- * committed: it has forgotten what it promised, and does not count (rule P13). The term means nothing.
+ * The response to a member whose data directory differs from its committed binding. That member has lost its votes and
+ * acknowledged entries, so it does not count (rule P13). The term is ignored.
  */
 export interface DirectoryRefused extends Envelope {
   readonly kind: "DirectoryRefused";
-  /** The number that the receiver was heard with: an old message says nothing to a node on another directory. */
+  /** The rejected directory, so that a receiver now on another directory can ignore a stale message. */
   readonly refused: DirectoryNumber;
 }
 
 /**
- * Says that a node runs, for all of its groups that rest. Goes from driver to driver, and is of no group and no term. Sent only where there
- * are spaces besides `default`.
+ * A node-level heartbeat that covers all of the node's quiescent groups. Exchanged between drivers; it has no group and
+ * no term. Sent only if there are spaces other than `default`.
  */
 export interface Pulse extends Envelope {
   readonly kind: "Pulse";

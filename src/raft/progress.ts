@@ -1,71 +1,71 @@
 /**
- * What the leader knows of one follower, and how it sends to it: carefully while it probes, at full speed once it knows, and
- * a snapshot where the log cannot help any more.
+ * The leader's view of one follower, and how it replicates to it: one append at a time while probing, pipelined once
+ * the logs match, and by snapshot if the needed entries are compacted.
  */
 import { assert } from "../lib/assert.ts";
 import { Inflights } from "./inflights.ts";
 import type { ChunkWindow } from "./chunk_window.ts";
 import type { DirectoryNumber, Index, Millis } from "./types.ts";
 
-/** After so many refusals of a snapshot the wait for the next one is not doubled any more. */
+/** The backoff after a rejected snapshot doubles at most this many times. */
 const refusalDoublingsMax = 6;
-/** After so many snapshots that stalled the time that the next one may stall is not doubled any more. */
+/** The stall timeout of a snapshot transfer doubles at most this many times. */
 const stallDoublingsMax = 4;
 
 export class Progress {
   /**
-   * - `probe`: where the logs part is unknown; one append at a time.
-   * - `replicate`: appends are sent ahead of their acknowledgements, within the window.
-   * - `snapshot`: what it needs next is compacted; no appends leave until it says that it has what the log begins with.
+   * - `probe`: the point where the logs diverge is unknown; one append at a time.
+   * - `replicate`: appends are pipelined within the window.
+   * - `snapshot`: the next entry is compacted; no appends are sent until the follower reaches the start of the log.
    */
   state: "probe" | "replicate" | "snapshot" = "probe";
-  /** Known to be stored by the follower, durably. Only rises within a session (rule L7). */
+  /** Known to be durable on the follower. Never decreases within a session (rule L7). */
   matchIndex: Index = 0;
   /** Everything between matchIndex and nextIndex is in flight. Invariant: matchIndex < nextIndex. */
   nextIndex: Index;
-  /** Whether the one append of `probe` is on its way. */
+  /** Whether the single append of `probe` is in flight. */
   probeSent = false;
   readonly inflights: Inflights;
-  /** The snapshot on its way, exactly while the state is `snapshot`. */
+  /** The snapshot being sent. Non-null exactly when the state is `snapshot`. */
   sending: ChunkWindow | null = null;
   /** The commit index that was last sent to the follower. */
   commitIndexSent: Index = 0;
-  /** Echoed by the follower; answers of another session do not count (rule L11). */
+  /** Echoed by the follower. Responses from other sessions are ignored (rule L11). */
   session: number;
-  /** The data directory that it is counted on; 0 before it has answered or voted for this leader (rule P13). */
+  /** The follower's data directory; 0 until it has responded to or voted for this leader (rule P13). */
   directory: DirectoryNumber;
-  /** Whether it cannot read the entry after `matchIndex`, until it is started again as another program (rule X4). */
+  /** Whether the follower cannot read the entry after `matchIndex` until it is upgraded (rule X4). */
   cannotRead = false;
-  /** When the next snapshot may be sent, after it has refused some. */
+  /** The earliest time for the next snapshot, after the follower has rejected one. */
   snapshotFrom: Millis = 0;
   private snapshotsRefused = 0;
   private snapshotsStalled = 0;
   /** {@link ChunkWindow.resendLooks} of the last snapshot that stalled. */
   resendLooks = 1;
-  /** Whether it was last heard from another directory than the one that it is bound to: nothing that it says counts. */
+  /** Whether the follower's last message came from a directory other than its bound one, and so was ignored. */
   isRefused = false;
-  /** The incarnation of the follower that answers; 0 before its first answer. */
+  /** The follower's incarnation; 0 until its first response. */
   boot = 0;
-  /** The greatest index that it acknowledged in this term in earlier incarnations: what its disk must still have (rule P13). */
+  /** The highest index that earlier incarnations acknowledged in this term. Its disk must still have it (rule P13). */
   private promisedIndex: Index = 0;
-  /** Whether its disk lost what it had acknowledged: then nothing that it says counts any more, for it has forgotten its votes, too. */
+  /** Whether the follower lost acknowledged entries. Its responses are then ignored, as it has lost its votes too. */
   hasReverted = false;
-  /** When it last answered in this term. */
+  /** When the follower last responded in this term. */
   contactAt: Millis;
-  /** Whether it was told that it has been silent for too long. */
+  /** Whether the follower has been silent for too long and `peer-lost` was emitted. */
   isLost = false;
-  /** The newest round in whose answer it agreed to rest. */
+  /** The latest round in which the follower agreed to quiesce. */
   restRound = 0;
-  /** The newest round of heartbeats that it answered (rule R2). */
+  /** The latest heartbeat round that the follower acknowledged (rule R2). */
   ackedRound = 0;
-  /** Milliseconds between a heartbeat and its answer; null before the first. */
+  /** The heartbeat round-trip time in milliseconds; null until measured. */
   rttMs: number | null = null;
-  /** The round whose answer is timed, one at a time: a slow link has several under way. 0 while none is. */
+  /** The round being timed, or 0. Only one is timed at once, although a slow link has several in flight. */
   private timedRound = 0;
   private timedFrom: Millis = 0;
-  /** When an answer to a heartbeat was last taken for a sign about appends. */
+  /** When a heartbeat response last triggered a stall check. */
   private lookedAt: Millis;
-  /** `matchIndex` at that time: a window that did not move until the next is taken for lost. */
+  /** `matchIndex` at that check. If it is unchanged at the next check, the window is presumed lost. */
   private matchIndexSeen: Index = -1;
 
   constructor(options: {
@@ -84,22 +84,23 @@ export class Progress {
     this.inflights = new Inflights(options.inflightMessagesMax, options.inflightBytesMax);
   }
 
-  /** A heartbeat of `round` leaves for it. */
+  /** Called when the heartbeat of `round` is sent. */
   onHeartbeatSent(round: number, now: Millis): void {
     if (this.timedRound > 0) return;
     this.timedRound = round;
     this.timedFrom = now;
   }
 
-  /** It has answered the heartbeat of `round`. */
+  /** Called when the follower acknowledges the heartbeat of `round`. */
   onRoundAnswered(round: number, now: Millis): void {
     if (round > this.ackedRound) this.ackedRound = round;
     if (this.timedRound === 0 || round < this.timedRound) return;
-    if (round === this.timedRound) this.rttMs = now - this.timedFrom; // a later one came first: that answer is lost or late
+    // If a later round was acknowledged first, the timed response is lost or late.
+    if (round === this.timedRound) this.rttMs = now - this.timedFrom;
     this.timedRound = 0;
   }
 
-  /** Whether an append may leave now. */
+  /** Whether sending appends is paused. */
   get paused(): boolean {
     if (this.hasReverted || this.cannotRead) return true;
     return this.state === "replicate" ? this.inflights.full : this.probeSent || this.state === "snapshot";
@@ -118,8 +119,8 @@ export class Progress {
   }
 
   /**
-   * The follower stores everything up to `index`, and the leader's log begins with `firstIndex`. Returns whether that was news.
-   * Whatever reconnects to the log ends a snapshot (rule S6).
+   * The follower has everything up to `index`, and the leader's log starts at `firstIndex`. Returns whether
+   * `matchIndex` advanced. Any acknowledgement that reaches the start of the log ends a snapshot transfer (rule S6).
    */
   onAccepted(index: Index, firstIndex: Index): boolean {
     this.probeSent = false;
@@ -131,14 +132,14 @@ export class Progress {
     }
     this.nextIndex = Math.max(this.nextIndex, this.matchIndex + 1);
     this.inflights.freeTo(this.matchIndex);
-    // Only an answer about the frontier ends a probe: an older repeat says nothing about what comes next.
+    // Only a response that reaches the probed index ends a probe. An older duplicate proves nothing about it.
     if (this.state === "probe" && index >= this.nextIndex - 1) this.becomeReplicate();
     return news;
   }
 
   /**
-   * The follower refused an append after `previousIndex`; `agreeIndex` is the last entry that may still agree.
-   * Returns false for a refusal that a later answer has overtaken (rule L8).
+   * The follower rejected an append after `previousIndex`; `agreeIndex` is the last entry that may still match. Returns
+   * false for a stale rejection (rule L8).
    */
   onRejected(rejected: { readonly previousIndex: Index; readonly agreeIndex: Index }): boolean {
     if (rejected.previousIndex <= this.matchIndex || this.state === "snapshot") return false;
@@ -149,9 +150,10 @@ export class Progress {
   }
 
   /**
-   * A heartbeat was answered, so messages get through: a lost probe may be repeated. Returns whether the window of
-   * `replicate` has not moved since the last look, which means that it may be lost as a whole. Looks at most twice in
-   * `heartbeatMs`: reads make for many more rounds, and what is merely in flight must not be sent with each of them.
+   * A heartbeat response shows that the connection works, so a lost probe may be resent. Returns whether the
+   * `replicate` window has not moved since the last check, in which case all of it may be lost. Checks at most twice
+   * per `heartbeatMs`: reads trigger many more rounds, and appends that are merely in flight must not be resent for
+   * each.
    */
   onHeartbeatAnswered({ now, heartbeatMs }: { readonly now: Millis; readonly heartbeatMs: Millis }): boolean {
     if (now - this.lookedAt < heartbeatMs / 2) return false;
@@ -163,25 +165,25 @@ export class Progress {
     return stuck;
   }
 
-  /** The follower stores all up to `index`, and cannot read what follows: nothing more is sent to this incarnation. */
+  /** The follower has everything up to `index` but cannot read the next entry. Stops sending to this incarnation. */
   onUnreadable(index: Index): void {
     if (index !== this.matchIndex || this.state === "snapshot") return;
     this.becomeProbe(index + 1);
     this.cannotRead = true;
   }
 
-  /** The log begins with `firstIndex` now. Whether the follower lacks what is gone is not known before it was asked. */
+  /** The log now starts at `firstIndex`. Probes to find out whether the follower needs compacted entries. */
   onCompacted(firstIndex: Index): void {
     if (this.state !== "snapshot" && this.nextIndex < firstIndex) this.becomeProbe(firstIndex);
   }
 
-  /** In this incarnation the follower's log holds nothing after `lastIndex` that could agree with ours. */
+  /** In this incarnation, the follower has no entry after `lastIndex` that could match ours. */
   onConflictHint(lastIndex: Index): void {
-    // What this incarnation acknowledged does not count here: earlier rejections may still be in flight.
+    // Ignore this incarnation's acknowledgements here: earlier rejections may still be in flight.
     if (lastIndex < this.promisedIndex) this.hasReverted = true;
   }
 
-  /** The follower was restarted: answers of earlier incarnations no longer count (rule L11). */
+  /** The follower restarted. Responses from earlier incarnations are ignored from now on (rule L11). */
   onRestarted(restarted: { readonly boot: number; readonly session: number; readonly firstIndex: Index }): void {
     const nextIndex = Math.max(this.matchIndex + 1, restarted.firstIndex);
     this.boot = restarted.boot;
@@ -195,7 +197,7 @@ export class Progress {
     this.becomeProbe(nextIndex);
   }
 
-  /** What the follower needs is only in `sending`. */
+  /** Starts a snapshot transfer, because the entries that the follower needs are compacted. */
   becomeSnapshot(sending: ChunkWindow): void {
     assert(this.matchIndex <= sending.snapshot.index, "sends a snapshot that the follower's log already covers");
     this.state = "snapshot";
@@ -205,7 +207,7 @@ export class Progress {
     this.inflights.clear();
   }
 
-  /** The transfer is given up: the next one is of another session, and begins at its beginning (rule S5). */
+  /** Aborts the transfer. The next one uses a new session and starts at offset 0 (rule S5). */
   giveUpSnapshot(session: number): void {
     assert(this.state === "snapshot", "gave up a snapshot while none was sent");
     this.session = session;
@@ -214,8 +216,8 @@ export class Progress {
   }
 
   /**
-   * The follower let go of what had arrived, perhaps because it cannot read it: each time the next attempt waits longer, so that a
-   * snapshot that is refused again and again does not fill the network.
+   * The follower discarded the data it had received, perhaps because it cannot read it. Backs off exponentially, so
+   * that a repeatedly rejected snapshot does not saturate the network.
    */
   onSnapshotRefused({
     session,
@@ -231,7 +233,7 @@ export class Progress {
     this.snapshotsRefused++;
   }
 
-  /** Nothing of the snapshot has arrived for {@link stallMs}. */
+  /** The transfer made no progress for {@link stallMs}. */
   onSnapshotStalled(session: number): void {
     this.resendLooks = this.sending?.resendLooks ?? 1;
     this.giveUpSnapshot(session);
@@ -239,8 +241,8 @@ export class Progress {
   }
 
   /**
-   * For how long nothing of a snapshot may arrive before it begins anew: `leastMs`, and twice as long after each that came to
-   * nothing, because on a slow connection a single chunk may take longer. Milliseconds.
+   * How long a transfer may stall before it restarts, in milliseconds. Starts at `leastMs` and doubles after each
+   * stalled transfer, because a single chunk may take longer on a slow connection.
    */
   stallMs(leastMs: Millis): Millis {
     return leastMs * 2 ** Math.min(this.snapshotsStalled, stallDoublingsMax);

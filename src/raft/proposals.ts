@@ -1,11 +1,11 @@
-/** How entries come into the log of a leader (§5.3). */
+/** Appending entries to the leader's log (§5.3). */
 import { entryChecksum } from "../lib/checksum.ts";
 import type { Proposal } from "./ready.ts";
 import type { Leader } from "./roles.ts";
 import type { RaftState } from "./state.ts";
 import type { EntryKind } from "./types.ts";
 
-/** Puts a payload into the log of this leader; what becomes of it shows when its index is committed. */
+/** Appends a payload to the leader's log. The outcome is known once its index is committed. */
 export function propose(state: RaftState, leader: Leader, payload: Uint8Array): Proposal {
   if (leader.transfer !== null) return { ok: false, reason: "transferring", leader: state.id };
   // A single payload always fits, so that the limit cannot block the log for ever.

@@ -1,20 +1,20 @@
 /**
- * Groups that rest: where nothing happens for a while, a leader offers that with a heartbeat, and once all members that can be heard have
- * agreed it sends no more. Then an idle group costs memory alone. A resting follower trusts that its driver notices when the
- * node of the leader falls silent; any other message, any request, and the driver wake a group.
+ * Quiescence of idle groups. An idle leader proposes it in a heartbeat, and stops sending once all reachable members
+ * have agreed. The group then costs only memory. A quiescent follower relies on its driver to detect that the leader's
+ * node has failed. Any other message, any request or the driver wakes the group.
  *
- * Nothing but the time at which elections begin depends on it. A resting leader holds no lease, for that counts from its
- * latest round; it confirms reads and commits entries by its members alone, who are awake once they answer. A resting follower
- * refuses votes as one that hears its leader (rules E2 and R4): that can only be too strict.
+ * Quiescence affects only when elections start. A quiescent leader holds no lease, because a lease runs from the latest
+ * round. It confirms reads and commits entries only through its members, which are awake once they respond. A quiescent
+ * follower rejects votes as if it had a live leader (rules E2 and R4), which can only be too strict.
  */
 import type { Heartbeat, Message } from "./message.ts";
 import type { Follower, Leader } from "./roles.ts";
 import type { RaftState } from "./state.ts";
 
-/** A follower that rests asks after five to ten minutes whether there is a leader at all, in case that it missed every sign. Milliseconds. */
+/** A quiescent follower checks for a leader after five to ten minutes, in case it missed a failure. Milliseconds. */
 const restMsMin = 5 * 60_000;
 
-/** Whether the leader has had nothing to do for long enough, and each member that it hears has all that there is. */
+/** Whether the leader has been idle for long enough and every reachable member is up to date. */
 export function mayRest(state: RaftState, leader: Leader): boolean {
   const { restAfterMs = Infinity } = state.options;
   const { log, now, busyAt, membership } = state;
@@ -29,7 +29,7 @@ export function mayRest(state: RaftState, leader: Leader): boolean {
   return reachable.length > membership.voters.length / 2;
 }
 
-/** A member has agreed to rest, or cannot be heard: if that is true of all, nothing more is sent. */
+/** Quiesces the leader if every member has agreed or is unreachable. */
 export function maybeRest(state: RaftState, leader: Leader): void {
   if (leader.restRound !== leader.round || !mayRest(state, leader)) return;
   for (const { isLost, restRound } of leader.progress.values()) if (!isLost && restRound !== leader.round) return;
@@ -37,7 +37,7 @@ export function maybeRest(state: RaftState, leader: Leader): void {
   leader.heartbeatDeadline = Infinity;
 }
 
-/** Whether this follower has nothing to wait for but its leader's silence: then it rests from now on. */
+/** Quiesces this follower if the leader proposes it and nothing is pending. Returns whether it did. */
 export function followToRest(state: RaftState, follower: Follower, { rests = false, commitIndex }: Heartbeat): boolean {
   const { log } = state;
   if (!rests || log.lastIndex !== commitIndex || log.commitIndex !== commitIndex) return false;
@@ -47,12 +47,12 @@ export function followToRest(state: RaftState, follower: Follower, { rests = fal
   return true;
 }
 
-/** Whether a message tells a resting node anything: answers to what its leader sent before do not. */
+/** Whether a message wakes a quiescent node. Late responses to the leader's earlier messages do not. */
 export function wakes({ kind }: Message): boolean {
   return kind !== "HeartbeatResponse" && kind !== "AppendEntriesResponse";
 }
 
-/** There is something to do: the members are as fresh as if they had just been heard, for none was asked for anything. */
+/** Ends quiescence. Resets the members' contact times, because no responses were expected meanwhile. */
 export function wake(state: RaftState): void {
   if (!state.rests) return;
   state.rests = false;
@@ -68,7 +68,7 @@ export function wake(state: RaftState): void {
   }
 }
 
-/** The node of the leader is gone, as far as the driver knows: this follower campaigns as soon as any that waited in vain. */
+/** The driver considers the leader's node down. A quiescent follower campaigns as if the leader had timed out. */
 export function missLeader(state: RaftState): void {
   if (!state.rests || state.role.kind !== "follower") return;
   state.rests = false;

@@ -1,8 +1,10 @@
-/** Majorities: how many are enough, and what the best of them all share. A joint configuration needs one of each half (thesis §4.3, rule M4). */
+/**
+ * Quorum arithmetic for indexes and votes. A joint configuration needs a majority of each half (thesis §4.3, rule M4).
+ */
 import { assert } from "../lib/assert.ts";
 import type { Membership, NodeId } from "./types.ts";
 
-/** The halves of a configuration that decide. */
+/** The voting halves of a configuration. */
 export type Quorum = Pick<Membership, "voters" | "outgoing">;
 
 /** How many of `count` voters make a majority. */
@@ -11,7 +13,7 @@ export function majority(count: number): number {
   return Math.floor(count / 2) + 1;
 }
 
-/** The greatest value that a majority has reached; of both halves while there are two. */
+/** The greatest value that a majority has reached, in both halves if the configuration is joint. */
 export function quorumValue({ voters, outgoing }: Quorum, valueOf: (id: NodeId) => number): number {
   const value = majorityValue(voters, valueOf);
   return outgoing.length === 0 ? value : Math.min(value, majorityValue(outgoing, valueOf));
@@ -24,15 +26,18 @@ function majorityValue(voters: readonly NodeId[], valueOf: (id: NodeId) => numbe
   return value;
 }
 
-/** Not by their difference: it is an integer for indexes and none for times, and each change between them throws compiled code away. */
+/**
+ * Avoids subtraction, which yields an integer for indexes and a float for times. Alternating between the two
+ * deoptimizes the compiled code.
+ */
 function descending(a: number, b: number): number {
   return a > b ? -1 : a < b ? 1 : 0;
 }
 
-/** Where an election stands. Voters that have not answered can still tip it while it is `pending`. */
+/** The state of an election. While it is `pending`, outstanding votes can still decide it. */
 export type Tally = "won" | "lost" | "pending";
 
-/** Counts voters only, whichever nodes have answered. Two halves must both be won, and one that is lost loses all. */
+/** Counts only the votes of voters. A joint election must win both halves, and is lost if either half is lost. */
 export function tally({ voters, outgoing }: Quorum, votes: ReadonlyMap<NodeId, boolean>): Tally {
   const outcome = tallyOf(voters, votes);
   if (outgoing.length === 0) return outcome;

@@ -1,6 +1,6 @@
 /**
- * One node's part in one Raft group: inputs change it, {@link Raft.ready} says what must happen. No I/O, no clock, no
- * promise, no chance of its own, so that every situation can be replayed.
+ * One node's part in one Raft group. Inputs change its state, and {@link Raft.ready} returns the resulting work. It has
+ * no I/O, clock, promises or randomness of its own, so every run can be replayed.
  */
 import type { EventContent } from "../events/mod.ts";
 import { assert, unreachable } from "../lib/assert.ts";
@@ -65,7 +65,7 @@ export class Raft {
     this.softState = { role: role.kind, term: hardState.term, leader: null };
   }
 
-  /** Handles a message of a peer. It may be old, repeated or out of order, and is then harmless. */
+  /** Handles a message from a peer. Stale, duplicate and reordered messages are harmless. */
   step(message: Message, now: Millis): void {
     this.advance(now);
     assert(message.to === this.state.id && message.group === this.state.options.group, "a message for another node");
@@ -76,7 +76,7 @@ export class Raft {
     else this.stepInTerm(message);
   }
 
-  /** Handles messages of and to nodes that were removed (rule M11) or lost their directory (rule P13), whatever the terms. Returns whether that was all. */
+  /** Handles removed nodes (rule M11) and wrong directories (rule P13) in any term. Returns true if handled. */
   private stepOutsideTerms(message: Message): boolean {
     const { state } = this;
     if (refuseDirectory(state, message)) return true;
@@ -86,7 +86,8 @@ export class Raft {
         return true;
       case "Removed":
         state.toldRemoved = true;
-        becomeFollower(state, { term: state.term, leader: null }, { reason: "removed", from: message.from }); // whatever it waits for will not come
+        // No pending response will arrive.
+        becomeFollower(state, { term: state.term, leader: null }, { reason: "removed", from: message.from });
         return true;
       case "RequestPreVote":
       case "RequestVote":
@@ -99,10 +100,7 @@ export class Raft {
     }
   }
 
-  /**
-   * The term rule, once for all roles (§5.1): a later term makes us a follower in it. Returns whether the message is
-   * to be handled; it is then of our term, or a pre-vote.
-   */
+  /** The term rule (§5.1): follows a later term. Returns whether to process the message (our term or a pre-vote). */
   private enterTermOf(message: Message): boolean {
     const { state } = this;
     switch (message.kind) {
@@ -114,19 +112,19 @@ export class Raft {
       case "RequestVote":
         if (!message.transfer && hearsLeader(state)) {
           tellRefusal(state, "vote-refused", message, leaderReason(state));
-          return false; // do not even take the term (rule E2)
+          return false; // do not even adopt the term (rule E2)
         }
         break;
       default:
     }
     const isLed = isFromLeader(message);
-    if (!isLed && state.hasLeft(message.from)) return false; // no other node is in the term of one that was removed (rule M11)
+    if (!isLed && state.hasLeft(message.from)) return false; // ignore a removed node's term (rule M11)
     const cause = { reason: isLed ? "leader-heard" : "later-term", from: message.from } as const;
     becomeFollower(state, { term: message.term, leader: isLed ? message.from : null }, cause);
     return true;
   }
 
-  /** A message of an earlier term: answers where the sender would otherwise never learn of our term (rule E4), ignores the rest. */
+  /** Responds to a message of an earlier term if the sender would otherwise never learn our term (rule E4). */
   private answerPastTerm(message: Message): void {
     const { state } = this;
     switch (message.kind) {
@@ -189,11 +187,11 @@ export class Raft {
         return;
       case "Removed":
       case "DirectoryRefused":
-        return; // seen to before the terms
+        return; // handled by stepOutsideTerms
       case "Propose":
       case "HealthReport":
       case "Pulse":
-        return; // the driver's own
+        return; // handled by the driver
       default:
         unreachable(message);
     }
@@ -208,7 +206,7 @@ export class Raft {
     stepFollower(state, state.role, message);
   }
 
-  /** Lets time pass. To be called no later than {@link deadline}; early or repeated calls do no harm. */
+  /** Advances time. Call no later than {@link deadline}; early or repeated calls are harmless. */
   tick(now: Millis): void {
     this.advance(now);
     answerWaitingPreVotes(this.state);
@@ -229,13 +227,13 @@ export class Raft {
     }
   }
 
-  /** The driver's loop ran `lateMs` later than it was asked to. To be called before {@link tick}, once all that arrived was handled. */
+  /** Reports that the driver's loop ran `lateMs` late. Call after handling all input and before {@link tick}. */
   ranLate(lateMs: Millis, now: Millis): void {
     this.advance(now);
     this.state.onLateLoop(lateMs);
   }
 
-  /** When {@link tick} has something to do next. */
+  /** When {@link tick} must next be called. */
   get deadline(): Millis {
     const { role, options, preVotesWaiting } = this.state;
     if (role.kind === "leader") return leaderDeadline(this.state, role);
@@ -247,7 +245,7 @@ export class Raft {
     return Math.min(deadline, role.readsAsked.size === 0 ? Infinity : role.readsAskedAt + options.heartbeatMs);
   }
 
-  /** Puts a payload into the log, if this node leads. The bytes must not change afterwards. */
+  /** Appends a payload to the log if this node is leader. The bytes must not change afterwards. */
   propose(payload: Uint8Array): Proposal {
     const { state } = this;
     if (state.role.kind !== "leader") return { ok: false, reason: "notLeader", leader: state.leader };
@@ -256,11 +254,11 @@ export class Raft {
   }
 
   /**
-   * Asks for an index at which a read is linearizable; the answer comes as a {@link ReadState} with `token`. With
-   * `lease` the leader may answer at once while it holds a lease.
+   * Requests an index at which a read is linearizable. The result is a {@link ReadState} with `token`. With `lease`,
+   * the leader may respond immediately while it holds a lease.
    */
   requestRead(request: { readonly token: number; readonly lease: boolean }, now: Millis): void {
-    this.advance(now); // a lease is only as good as the time that it is held against (rule R7)
+    this.advance(now); // a lease must be checked against the current time (rule R7)
     const { state } = this;
     wake(state);
     const { role, reads } = state;
@@ -270,7 +268,7 @@ export class Raft {
     else reads.push({ token, index: null });
   }
 
-  /** Begins to hand leadership over: to `target`, or to the most caught-up voter when null. */
+  /** Starts a leadership transfer to `target`, or to the most caught-up voter if it is null. */
   transferLeader(target: number | null, now: Millis): TransferStart {
     this.wake(now);
     const { state } = this;
@@ -278,7 +276,7 @@ export class Raft {
     return startTransfer(state, state.role, target);
   }
 
-  /** Begins to replace the configuration by `target`, if this node leads. Done once a configuration that is not joint is committed. */
+  /** Starts a change to `target` if this node is leader. It completes when a non-joint configuration commits. */
   changeMembership(target: MembershipTarget, now: Millis): MembershipProposal {
     this.wake(now);
     const { state } = this;
@@ -286,7 +284,7 @@ export class Raft {
     return changeMembership(state, state.role, target);
   }
 
-  /** What {@link changeMembership} would do, without doing it. */
+  /** A dry run of {@link changeMembership}. */
   planMembership(target: MembershipTarget, now: Millis): MembershipPlan {
     this.wake(now);
     const { state } = this;
@@ -294,25 +292,25 @@ export class Raft {
     return planMembership(state, state.role, target);
   }
 
-  /** Tells the time before requests that do not: a node that rests has heard none for long, and would take its disk or its peers for late. */
+  /** Sets the time before calls that take none. With a stale time, a quiescent node's disk and peers seem late. */
   passTime(now: Millis): void {
     this.advance(now);
   }
 
-  /** Ends the rest of this node, if it rests: its group may have something to do. */
+  /** Wakes this node if it is quiescent, because its group may have work. */
   wake(now: Millis): void {
     this.advance(now);
     wake(this.state);
   }
 
-  /** This group was founded just now, and every founder knows that this node is to campaign first: after `ms`, in which the others found it. */
+  /** Campaigns after `ms`, which lets the other founders create the new group. All agree that this node is first. */
   campaignFirst(ms: Millis): void {
     this.state.electionDeadline = Math.max(this.state.votesFrom, this.state.now + ms);
   }
 
   /**
-   * This node was started again, perhaps with all others, and hosts many groups: in each the voters campaign in turn, the first as soon as it
-   * can win. So all elections of a node are one after the other in the same messages and writes, and none is split.
+   * Staggers elections after a restart, possibly of all nodes. Each group's voters campaign in turn, the first as soon
+   * as it can win. A node's elections then share messages and writes, and no vote is split.
    */
   campaignInTurn(): void {
     const { state } = this;
@@ -324,7 +322,7 @@ export class Raft {
     else state.electionDeadline += turn * state.options.electionTimeoutMs;
   }
 
-  /** The node of the leader is gone, or has begun anew: nothing else would tell a follower that rests. */
+  /** Reports that the leader's node is down or has restarted, which a quiescent follower cannot detect itself. */
   missLeader(now: Millis): void {
     this.advance(now);
     missLeader(this.state);
@@ -336,7 +334,7 @@ export class Raft {
     if (this.state.role.kind === "follower") onLeaderDown(this.state, this.state.role);
   }
 
-  /** Storage confirms every write up to `seq`. Without `now` it counts as of the last input. */
+  /** Storage confirms every write up to `seq`. `now` defaults to the time of the last input. */
   persisted(seq: number, now: Millis = this.state.now): void {
     this.advance(now);
     const { state } = this;
@@ -356,37 +354,37 @@ export class Raft {
     this.state.log.applied(index);
   }
 
-  /** The state machine was restored from the snapshot that storage had recorded: to be called before any other input. */
+  /** The state machine was restored from the snapshot recorded in storage. Call before any other input. */
   snapshotRestored(snapshot: SnapshotInfo): void {
     restoreSnapshot(this.state, snapshot);
   }
 
-  /** The driver has made a snapshot of what is applied, and it is durable: the log is compacted up to `compactTo` (rule S1). */
+  /** The driver has taken a durable snapshot of applied state. Compacts the log up to `compactTo` (rule S1). */
   snapshotTaken(snapshot: SnapshotInfo, compactTo: Index): void {
     takeSnapshot(this.state, snapshot, compactTo);
   }
 
-  /** A snapshot was found damaged when it was read out to be sent; none of it is, and the driver takes another if that was the newest. */
+  /** A snapshot read for sending was corrupt. Stops sending it; the driver takes another if it was the newest. */
   snapshotDamaged(snapshot: EntryId): void {
     onSnapshotDamaged(this.state, snapshot);
   }
 
-  /** Whether the snapshot that has just arrived as a whole is still of use: to be asked before the state machine takes it over. */
+  /** Whether a fully received snapshot is still needed. Call before the state machine installs it. */
   canInstall(snapshot: EntryId): boolean {
     return canInstall(this.state, snapshot);
   }
 
-  /** The state machine took the snapshot over, which is durable; the log follows, in the next write (rule S3). */
+  /** The state machine installed the snapshot, which is durable. The next write resets the log (rule S3). */
   install(snapshot: SnapshotInfo): void {
     install(this.state, snapshot);
   }
 
-  /** The snapshot that has just arrived as a whole is damaged. */
+  /** Reports that a fully received snapshot is corrupt. */
   refuseInstall(snapshot: EntryId): void {
     refuseInstall(this.state, snapshot);
   }
 
-  /** What must now happen, or null. Each thing is handed out once. Without `takesCommitted` nothing is handed out to be applied. */
+  /** The pending work, or null. Each item is returned once; committed entries only with `takesCommitted`. */
   ready({ takesCommitted }: { readonly takesCommitted: boolean } = { takesCommitted: true }): Ready | null {
     const { state } = this;
     if (state.role.kind === "leader") flushLeader(state, state.role);
@@ -408,19 +406,19 @@ export class Raft {
     return { messages, persist, committed, committedIsCopy, chunkOrders, chunks, reads, softState, events };
   }
 
-  /** What happened since the last call, for a driver that wants to tell it before messages leave that {@link persisted} has freed. */
+  /** Takes the new events, so that a driver can emit them before the messages that {@link persisted} released. */
   takeEvents(): readonly EventContent[] {
     const { events } = this.state;
     if (events.length > 0) this.state.events = [];
     return events;
   }
 
-  /** Whether the next call of {@link ready} has something to say without any further input. */
+  /** Whether {@link ready} has more work even without further input. */
   get hasMore(): boolean {
     return this.state.log.handedOutIndex < this.state.log.commitIndex || this.state.compactionDue;
   }
 
-  /** How far the log may be compacted without cutting off a follower that answers; Infinity on all but the leader. */
+  /** How far the log can be compacted without cutting off a responsive follower; Infinity unless leader. */
   get neededIndex(): Index {
     return neededIndex(this.state);
   }
@@ -431,7 +429,7 @@ export class Raft {
     const mustWait = state.promises.length > 0 && state.persistedSeq < state.persistSeq;
     if (!dirty && !state.log.hasUnwritten && !state.compactionDue && !mustWait) {
       if (state.promises.length > 0) {
-        state.messages.push(...state.promises); // everything they rest on is on disk already
+        state.messages.push(...state.promises); // the state they depend on is already durable
         state.promises = [];
       }
       return null;
@@ -466,17 +464,17 @@ export class Raft {
     return this.softState;
   }
 
-  /** What can be seen from outside, for status, tests and invariants; not to be changed. */
+  /** A read-only view of the state, for status, tests and invariants. */
   get view(): Readonly<RaftState> {
     return this.state;
   }
 
-  /** Whether this node leads and knows what is committed, so that reads need no further entry. */
+  /** Whether this node is leader and has committed in its term, so that reads need no further entry. */
   get leadsAndKnows(): boolean {
     return this.state.role.kind === "leader" && committedInTerm(this.state);
   }
 
-  /** Whether this node must stop: its directory is not the one that the cluster knows it by (rule P13). */
+  /** Whether this node must stop because the cluster has bound it to another directory (rule P13). */
   get isRefused(): boolean {
     return isRefused(this.state);
   }
@@ -487,7 +485,7 @@ export class Raft {
   }
 }
 
-/** Tells which entries came to disk, where that was the case up to `before`. What a snapshot stands for is no entry. */
+/** Emits an event for the entries after `before` that became durable, excluding those that a snapshot covers. */
 function tellStored(state: RaftState, before: Index): void {
   const first = Math.max(before + 1, state.log.firstIndex);
   const last = state.log.stableIndex;

@@ -1,6 +1,6 @@
 /**
- * Linearizable reads without the log (thesis §6.4): the leader notes its commit index and confirms by a round of heartbeats, or by
- * its lease, that it still leads. Followers ask it for such an index.
+ * Linearizable reads without the log (thesis §6.4). The leader records its commit index and confirms its leadership by
+ * a heartbeat round or by its lease. Followers request such an index from the leader.
  */
 import { assert, unreachable } from "../lib/assert.ts";
 import { committedInTerm } from "./commitment.ts";
@@ -11,7 +11,7 @@ import type { Follower, Leader } from "./roles.ts";
 import type { RaftState } from "./state.ts";
 import type { Index, Millis } from "./types.ts";
 
-/** A read of this node or of a follower: the lease answers it at once if it may, else it waits for a round (rule R4). */
+/** Handles a local or a follower's read: immediately if the lease allows, otherwise after a round (rule R4). */
 export function read(state: RaftState, leader: Leader, { reader, lease }: { reader: Reader; lease: boolean }): void {
   state.busyAt = state.now;
   if (lease) leader.lease.onUsed(state.now);
@@ -31,14 +31,14 @@ function answerRead(
     return;
   }
   const { from, request, boot } = reader;
-  leader.newsFrom = Math.min(leader.newsFrom, state.now); // it waits until it knows that so much is committed
+  leader.newsFrom = Math.min(leader.newsFrom, state.now); // the follower's read waits for this commit index
   state.send({ kind: "ReadIndexResponse", ...state.envelope(from), request, boot, ...answer });
 }
 
 /**
- * When the reads that wait begin a round of their own: at once if no other read has one under way, else they share the next
- * with all that come until that is answered. Whether it is late or lost is not known, so they wait no longer than
- * `readRoundMs`. Infinity if none waits, or none may be answered yet.
+ * When the waiting reads start their own round. They start immediately if no read round is in flight. Otherwise they
+ * are batched until that round completes, but for at most `readRoundMs`, because it may be lost. Infinity if no read is
+ * waiting or none can be served yet.
  */
 export function readsDeadline(state: RaftState, { reads }: Leader): Millis {
   if (!reads.hasWaiting || !committedInTerm(state)) return Infinity;
@@ -59,14 +59,17 @@ function ackedRound(state: RaftState, leader: Leader): number {
   );
 }
 
-/** The read of a follower or a learner is like our own. A node that is no member would never receive the entries up to the index (rule M11). */
+/**
+ * Handles a follower's or learner's read like a local one. Ignores non-members, which would never receive the entries
+ * up to the index (rule M11).
+ */
 export function stepReadIndex(state: RaftState, leader: Leader, message: ReadIndex): void {
   if (!leader.progress.has(message.from)) return;
   const { from, request, boot, lease } = message;
   read(state, leader, { reader: { kind: "remote", from, request, boot }, lease });
 }
 
-/** Sends the reads of this turn to the leader: those that trust a lease in one question, the others in another (rule R3). */
+/** Sends this loop iteration's reads to the leader: one request for lease reads, one for the rest (rule R3). */
 export function askReads(state: RaftState, follower: Follower): void {
   if (follower.readsWaiting.length === 0) return;
   const waiting = follower.readsWaiting;
@@ -80,20 +83,20 @@ export function askReads(state: RaftState, follower: Follower): void {
 }
 
 /**
- * Sends the newest question, for the first time or again. A copy keeps its number, so that a slow answer to an earlier
- * one still counts; it asks without a lease, so that its answer settles whatever was asked before.
+ * Sends or resends the latest request. A resend keeps its number, so that a slow response to an earlier copy still
+ * counts. It does not allow a lease, so that its response resolves all earlier requests.
  */
 export function sendReadIndex(state: RaftState, follower: Follower, { lease }: { lease: boolean }): void {
   assert(follower.leader !== null, "a read waits without a known leader");
-  // Answers to leased questions settle no others, so they must not put off the repetition of one that was lost.
+  // A lease response does not resolve other requests, so a lease request must not delay resending a lost one.
   if (!lease || follower.readsAsked.size === 1) follower.readsAskedAt = state.now;
   const { readRequest: request, boot } = state;
   state.send({ kind: "ReadIndex", ...state.envelope(follower.leader), request, boot, lease });
 }
 
 /**
- * The leader confirmed itself after it got our question: what it had committed by then is enough to answer, also all
- * that was asked before.
+ * The leader confirmed its leadership after receiving our request, so its index is valid for that request and all
+ * earlier ones.
  */
 export function stepReadIndexResponse(state: RaftState, follower: Follower, message: ReadIndexResponse): void {
   if (message.boot !== state.boot || follower.leader !== message.from || message.request > state.readRequest) return;
@@ -105,7 +108,7 @@ export function stepReadIndexResponse(state: RaftState, follower: Follower, mess
   }
 }
 
-/** Gives up all reads that wait, because leadership changed: they have to be asked again (rules R2 and R3). */
+/** Fails all pending reads because leadership changed. The caller must retry them (rules R2 and R3). */
 export function giveUpReads(state: RaftState): void {
   for (const token of takeWaitingReads(state)) state.reads.push({ token, index: null });
 }

@@ -1,11 +1,11 @@
 /**
- * Linearizable reads without the log (thesis §6.4): note the commit index, prove by a round of heartbeats that begins
- * afterwards that this node still leads, then answer once that index is applied.
+ * Linearizable reads without the log (thesis §6.4): record the commit index, confirm leadership by a heartbeat round
+ * that starts afterwards, then respond once that index is applied.
  */
 import { RingQueue } from "../lib/ring_queue.ts";
 import type { Index, Millis, NodeId } from "./types.ts";
 
-/** What waits for a read index: a token of this node, or a request of a follower. */
+/** A waiter for a read index: a local token or a follower's request. */
 export type Reader =
   | { readonly kind: "local"; readonly token: number }
   | { readonly kind: "remote"; readonly from: NodeId; readonly request: number; readonly boot: number };
@@ -21,7 +21,7 @@ export class ReadRounds {
   private waiting: Reader[] = [];
   private readonly rounds = new RingQueue<Round>();
 
-  /** Waits for the next round; those that are under way began too early for it (rule R2). */
+  /** Queues a reader for the next round. Rounds already in flight started too early for it (rule R2). */
   add(reader: Reader): void {
     this.waiting.push(reader);
   }
@@ -30,19 +30,19 @@ export class ReadRounds {
     return this.waiting.length > 0;
   }
 
-  /** When the newest round on which reads ride began; -Infinity if all are answered. */
+  /** When the latest round with reads started; -Infinity if none is in flight. */
   get underWayFrom(): Millis {
     const { length } = this.rounds;
     return length === 0 ? -Infinity : this.rounds.at(length - 1).startedAt;
   }
 
-  /** All that wait ride on `round`, which starts now, and will be answered at `index`. */
+  /** Attaches all waiting reads to `round`, which starts now. They will be served at `index`. */
   start(round: Omit<Round, "readers">): void {
     this.rounds.push({ ...round, readers: this.waiting });
     this.waiting = [];
   }
 
-  /** Takes out the rounds up to `round`, which a quorum has answered. */
+  /** Removes and returns the rounds up to `round`, which a quorum has acknowledged. */
   confirm(round: number): readonly Round[] {
     const confirmed: Round[] = [];
     for (let first = this.rounds.peek(); first !== undefined && first.round <= round; first = this.rounds.peek()) {
@@ -52,7 +52,7 @@ export class ReadRounds {
     return confirmed;
   }
 
-  /** Takes out everything and returns the tokens of this node: without leadership there is no right to answer. */
+  /** Removes all reads, which cannot be served after losing leadership, and returns the local tokens. */
   takeAll(): readonly number[] {
     const readers = [...this.confirm(Infinity).flatMap((round) => round.readers), ...this.waiting];
     this.waiting = [];

@@ -1,4 +1,4 @@
-/** Moves the leader's log to its followers: what is sent to each, and what their answers say (§5.3). */
+/** Log replication on the leader: sends entries to followers and handles their responses (§5.3). */
 import { unreachable } from "../lib/assert.ts";
 import { maybeCommit } from "./commitment.ts";
 import { isVoter } from "./membership.ts";
@@ -13,7 +13,7 @@ import type { DirectoryNumber, Entry, NodeId } from "./types.ts";
 
 type Answer = AppendEntriesResponse | InstallSnapshotResponse | HeartbeatResponse;
 
-/** A new leader knows nothing of the others' logs and begins at its own end (§5.3). */
+/** A new leader knows nothing about its followers' logs and starts probing at the end of its own (§5.3). */
 export function newProgress(
   state: RaftState,
   { session, directory }: { readonly session: number; readonly directory: DirectoryNumber },
@@ -28,7 +28,7 @@ export function newProgress(
   });
 }
 
-/** Sends a follower all that it lacks, as far as its window allows, or the news of what is committed if that has waited long enough. */
+/** Sends a follower its missing entries, as far as the window allows, or a commit notification if one is due. */
 export function replicateTo(
   state: RaftState,
   leader: Leader,
@@ -74,7 +74,7 @@ function sendAppend(
   progress.onSent({ count: entries.length, lastIndex: previousIndex + entries.length, bytes });
 }
 
-/** Learns from a follower's answer, unless it belongs to another session or incarnation (rule L11). */
+/** Handles a follower's response, unless it belongs to another session or incarnation (rule L11). */
 export function stepReplication(state: RaftState, leader: Leader, message: Answer): void {
   const progress = leader.progress.get(message.from);
   if (progress === undefined || message.session !== progress.session) return;
@@ -111,9 +111,9 @@ export function stepReplication(state: RaftState, leader: Leader, message: Answe
 }
 
 /**
- * A follower answers from a directory that the leader has not heard it from. Returns whether it is to be counted on it from
- * now on: a voter is, if it has not been counted on another one. A learner has promised nothing that counted,
- * so it may begin anew on another directory, with nothing said before that still counts.
+ * Handles a response from a directory that the leader has not seen for this follower. Returns whether to accept it,
+ * which is the case if no other directory was recorded. A learner's acknowledgements never counted towards a quorum, so
+ * a learner may move to another directory; its progress is then reset.
  */
 function takeDirectory(
   state: RaftState,
@@ -138,7 +138,7 @@ function onAppendAnswered(
   switch (outcome.kind) {
     case "accepted":
     case "unreadable":
-      // More than we ever had cannot agree with us: such an answer is broken and says nothing.
+      // A match index past the end of our log is invalid. Ignore the response.
       if (outcome.matchIndex > state.log.lastIndex) return;
       if (progress.onAccepted(outcome.matchIndex, state.log.firstIndex)) maybeCommit(state, leader);
       if (outcome.kind === "unreadable") progress.onUnreadable(outcome.matchIndex);
@@ -173,9 +173,12 @@ function onHeartbeatAnswered(
   maybeRest(state, leader);
 }
 
-/** Shows the follower where the window ends: if what was in it is lost, it will refuse and so restart the stream (rule L10). */
+/**
+ * Sends an empty append at the end of the window. If the window was lost, the follower rejects the append, which
+ * restarts replication (rule L10).
+ */
 function nudge(state: RaftState, { to, progress }: { to: NodeId; progress: Progress }): void {
-  if (progress.nextIndex < state.log.firstIndex) return; // only a snapshot helps, and that leaves anyway
+  if (progress.nextIndex < state.log.firstIndex) return; // the follower needs a snapshot, which is sent anyway
   const previousIndex = progress.nextIndex - 1;
   state.send({
     kind: "AppendEntries",

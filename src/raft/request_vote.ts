@@ -1,4 +1,4 @@
-/** The receiver of RequestVote and its pre-vote, the same in every role: which candidate gets this node's vote (§5.2, §5.4.1). */
+/** The receiver of RequestVote and RequestPreVote, in every role: decides whether to grant a vote (§5.2, §5.4.1). */
 import type { FactsOf } from "../events/mod.ts";
 import { refuseDirectory } from "./directories.ts";
 import { hasQuorumContact } from "./heartbeats.ts";
@@ -7,19 +7,20 @@ import type { RaftState } from "./state.ts";
 import type { EntryId } from "./types.ts";
 
 /**
- * Whether a leader may be alive: this node heard one within the least election timeout, may have heard one before it
- * was restarted, or is one that a quorum still answers. Then candidates are ignored, terms and all, so that a node that was
- * cut off cannot disturb (thesis §4.2.3, rule E2), and so that a leader can rely on those that it heard (rules R4 and R6).
+ * Whether a leader may be alive: this node heard from one within the minimum election timeout, may have done so before
+ * a restart, or is itself a leader with a quorum. Candidates and their terms are then ignored, so that a partitioned
+ * node cannot disrupt the group (thesis §4.2.3, rule E2) and a leader can rely on its lease (rules R4 and R6).
  */
 export function hearsLeader(state: RaftState): boolean {
   const { role } = state;
   return role.kind === "leader" ? hasQuorumContact(state, role) : state.rests || state.now < state.votesFrom;
 }
 
-/** Says whether `message.from` could have our vote in the term that it names; changes nothing here (rule E3). */
+/** Reports whether we would vote for `message.from` in the given term. Changes neither term nor vote (rule E3). */
 export function answerPreVote(state: RaftState, message: RequestPreVote): void {
   if (message.term > state.term && hearsLeader(state)) {
-    // Should the leader stay silent we only have to wait, perhaps longer than the candidate does: it need not ask again.
+    // Our timeout may expire after the candidate's. Keep the request, so that it need not retry if the leader stays
+    // silent.
     if (state.role.kind !== "leader") state.preVotesWaiting.set(message.from, message);
     tellRefusal(state, "pre-vote-refused", message, leaderReason(state));
     return;
@@ -31,7 +32,7 @@ export function answerPreVote(state: RaftState, message: RequestPreVote): void {
   state.send({
     kind: "RequestPreVoteResponse",
     ...state.envelope(message.from),
-    term: granted ? message.term : state.term, // a refusal tells a candidate that lags in which term we are (rule E4)
+    term: granted ? message.term : state.term, // a rejection gives a lagging candidate our term (rule E4)
     campaignTerm: message.term,
     granted,
   });
@@ -43,7 +44,7 @@ function preVoteRefusal(state: RaftState, message: RequestPreVote): RefusalReaso
   return isUpToDate(state, message.lastLog) ? null : "log-behind";
 }
 
-/** Answers the pre-votes that came too early, once they may be given. */
+/** Responds to deferred pre-votes once the leader has timed out. */
 export function answerWaitingPreVotes(state: RaftState): void {
   if (state.preVotesWaiting.size === 0 || hearsLeader(state)) return;
   const waiting = [...state.preVotesWaiting.values()];
@@ -51,14 +52,14 @@ export function answerWaitingPreVotes(state: RaftState): void {
   for (const message of waiting) if (!refuseDirectory(state, message)) answerPreVote(state, message);
 }
 
-/** Gives the vote of this term, if it is still ours to give and the candidate's log is as complete as ours. */
+/** Grants this term's vote if it is still available and the candidate's log is at least as up to date as ours. */
 export function answerVote(state: RaftState, message: RequestVote): void {
   const refusal = voteRefusal(state, message);
   const granted = refusal === null;
   if (granted) {
     state.tell({ kind: "vote-granted", facts: { candidate: message.from } });
     state.voteFor(message.from);
-    state.resetElectionTimer(); // only a vote that was given buys the candidate time (rule E7)
+    state.resetElectionTimer(); // only a granted vote resets the timer (rule E7)
   } else tellRefusal(state, "vote-refused", message, refusal);
   state.send({ kind: "RequestVoteResponse", ...state.envelope(message.from), granted });
 }
@@ -69,19 +70,19 @@ function voteRefusal(state: RaftState, message: RequestVote): RefusalReason | nu
     if (state.vote !== null) return "has-voted";
     if (state.leader !== null) return "knows-leader";
   }
-  // A term may have come to us from elsewhere; that we heard a leader in an earlier one binds us all the same (rule R4).
+  // We may have learned this term from another node. An earlier term's leader lease still binds us (rule R4).
   if (!message.transfer && hearsLeader(state)) return leaderReason(state);
   return isUpToDate(state, message.lastLog) ? null : "log-behind";
 }
 
-/** Which leader keeps this node from voting for another one. */
+/** The rejection reason when a live leader prevents a vote. */
 export function leaderReason({ role }: RaftState): RefusalReason {
   return role.kind === "leader" ? "leads" : "hears-leader";
 }
 
 type RefusalReason = FactsOf<"vote-refused">["reason"];
 
-/** Tells that a candidate does not get a vote, with what the reason may rest on. */
+/** Emits an event for a rejected vote, with the state behind the decision. */
 export function tellRefusal(
   state: RaftState,
   kind: "vote-refused" | "pre-vote-refused",

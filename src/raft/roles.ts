@@ -1,4 +1,4 @@
-/** What a node remembers as follower, candidate or leader; a role's data dies with the role. */
+/** The state of each role. It is discarded on a role change. */
 import type { RingQueue } from "../lib/ring_queue.ts";
 import type { Lease } from "./lease.ts";
 import type { Progress } from "./progress.ts";
@@ -9,23 +9,23 @@ export type RoleState = Follower | PreCandidate | Candidate | Leader;
 
 export interface Follower {
   readonly kind: "follower";
-  /** The leader of this term; null until it is heard. */
+  /** The leader of this term; null until its first message. */
   leader: NodeId | null;
-  /** Reads of this node that wait to be sent to the leader, all of one turn together. */
+  /** Local reads to send to the leader, batched per loop iteration. */
   readsWaiting: WaitingRead[];
-  /** Reads sent to the leader, by the number of the question that carries them, in order. An answer settles all up to its own. */
+  /** Reads sent to the leader, in order of request number. A response also resolves earlier requests. */
   readonly readsAsked: Map<number, Question>;
-  /** When the newest question was last sent. */
+  /** When the latest request was last sent. */
   readsAskedAt: Millis;
-  /** The snapshot that is arriving. While it does, this node does not campaign (rule E8). */
+  /** The snapshot being received. The node does not campaign meanwhile (rule E8). */
   receiving: Receiving | null;
 }
 
-/** A snapshot of which some has arrived and the end has not been installed. */
+/** A snapshot that is being received and is not yet installed. */
 export interface Receiving {
   readonly session: number;
   readonly snapshot: EntryId;
-  /** What has arrived, without a gap. */
+  /** The number of contiguous bytes received. */
   bytes: number;
 }
 
@@ -36,7 +36,7 @@ interface WaitingRead {
 
 interface Question {
   readonly tokens: readonly number[];
-  /** Whether the leader's lease is good enough for them. */
+  /** Whether these reads may be served from the leader's lease. */
   readonly lease: boolean;
 }
 
@@ -62,51 +62,54 @@ export interface PreCandidate {
 export interface Candidate {
   readonly kind: "candidate";
   readonly votes: Map<NodeId, boolean>;
-  /** On which directories the votes are kept that were given: the winner binds them to those (rule P13). */
+  /** The data directory of each node that voted. The winner binds the voters to these (rule P13). */
   readonly directories: Map<NodeId, DirectoryNumber>;
-  /** Whether the leader before asked for this election. */
+  /** Whether this election is a leadership transfer. */
   readonly isHandedOver: boolean;
 }
 
 export interface Leader {
   readonly kind: "leader";
-  /** When it began to lead, and whether the leader before had handed over to it. */
+  /** When this node became leader, and whether by a leadership transfer. */
   readonly since: Millis;
   readonly wasHandedOver: boolean;
-  /** The empty entry that began the term: only what follows it is committed by counting (rule L2). */
+  /** The term's initial empty entry. Earlier entries are never committed by counting replicas (rule L2). */
   readonly firstIndex: Index;
   /** All other members. */
   readonly progress: Map<NodeId, Progress>;
   /** Members that a change of this term removes, until that is committed and they are notified (rule M11). */
   readonly leaving: Set<NodeId>;
-  /** Numbers the rounds of heartbeats of this term; the newest that was started. */
+  /** The latest heartbeat round started in this term. */
   round: number;
   roundStartedAt: Millis;
-  /** When a quorum had last been heard, as of the newest round: the next one shows how late its answers come. */
+  /** The last quorum contact as of the latest round. The next round uses it to measure response delay. */
   contactSeenAt: Millis;
-  /** When this node last went on after a pause: followers may have been silent before because it asked them nothing. */
+  /** When this node last resumed after a pause, during which followers had nothing to respond to. */
   resumedAt: Millis;
   heartbeatDeadline: Millis;
-  /** The round in which it offered its group to rest; 0 if that is out of date. */
+  /** The round in which the leader proposed to quiesce; 0 if there is no current proposal. */
   restRound: number;
-  /** From then on the commit index is sent to followers although there is nothing else to send. */
+  /** From this time on, the commit index is sent to followers even if there are no entries to send. */
   newsFrom: Millis;
   readonly reads: ReadRounds;
   readonly lease: Lease;
-  /** Makes the numbers of the sessions with followers (rule L11). */
+  /** The counter for follower session numbers (rule L11). */
   sessions: number;
-  /** Own proposals that are not committed, for the bound of rule L12. */
+  /** This leader's uncommitted proposals, for the limit of rule L12. */
   readonly proposed: RingQueue<{ readonly index: Index; readonly bytes: number }>;
   proposedBytes: number;
   transfer: Transfer | null;
-  /** Where the log ended, so that it shows which learners keep pace with it (rule M8): between one and two election timeouts ago, and later. */
+  /**
+   * Two samples of the last index, to detect which learners keep up (rule M8). `earlier` is one to two election
+   * timeouts old.
+   */
   pastLastIndex: { readonly earlier: Index; readonly later: Index; readonly laterAt: Millis };
 }
 
-/** A transfer of leadership under way: nothing is proposed until it ends (rule T1). */
+/** A leadership transfer in progress. Nothing is proposed until it ends (rule T1). */
 export interface Transfer {
   readonly target: NodeId;
-  /** For a removed leader it begins anew with the first TimeoutNow: before that it is not the target that is late. */
+  /** A removed leader resets this at the first TimeoutNow, because the delay until then is not the target's. */
   deadline: Millis;
   /** Whether TimeoutNow was sent since the last heartbeat; it is repeated with each, in case it was lost. */
   isSent: boolean;

@@ -1,6 +1,6 @@
 /**
- * The sender of InstallSnapshot: gives followers a snapshot where the log no longer holds what they need next (§7, thesis §5.1).
- * Its bytes are the driver's: the core only says which ones go where.
+ * The sender of InstallSnapshot, for followers that need compacted entries (§7, thesis §5.1). The driver owns the
+ * snapshot data; the core only decides which bytes to send to whom.
  */
 import { assert } from "../lib/assert.ts";
 import { ChunkWindow } from "./chunk_window.ts";
@@ -10,14 +10,14 @@ import type { Leader } from "./roles.ts";
 import type { RaftState } from "./state.ts";
 import type { EntryId, NodeId } from "./types.ts";
 
-/** Sends chunks of the newest snapshot to a follower whose next entry is gone, as far as its window allows. */
+/** Sends chunks of the newest snapshot to a follower whose next entry is compacted, as far as its window allows. */
 export function sendSnapshot(
   state: RaftState,
   leader: Leader,
   { to, progress }: { readonly to: NodeId; readonly progress: Progress },
 ): void {
   const { sending } = progress;
-  // A snapshot that the log no longer follows would not help: begin with the newest.
+  // The log has been compacted past this snapshot, so restart with the newest one.
   if (sending !== null && sending.snapshot.index + 1 < state.log.firstIndex) progress.giveUpSnapshot(++leader.sessions);
   if (progress.sending === null) {
     if (state.snapshotIsDamaged) return; // the driver is making another
@@ -60,7 +60,7 @@ function newChunkWindow(state: RaftState, progress: Progress): ChunkWindow {
   });
 }
 
-/** Learns how far a transfer has come, or that it must begin again. */
+/** Records a transfer's progress, or restarts the transfer. */
 export function onChunkAnswered(
   state: RaftState,
   leader: Leader,
@@ -68,7 +68,7 @@ export function onChunkAnswered(
 ): void {
   const { sending } = progress;
   if (sending === null || sending.snapshot.index !== message.index) return;
-  // Before anything has arrived there is nothing to be lost: such an answer only means that chunks came in disorder.
+  // If nothing was acknowledged yet, nothing was lost: null then only means that chunks arrived out of order.
   if (message.received === null) {
     if (sending.received > 0)
       progress.onSnapshotRefused({
@@ -80,8 +80,8 @@ export function onChunkAnswered(
 }
 
 /**
- * A transfer of which nothing arrives although the follower answers is given up after an election timeout (rule S6), the next one
- * after two, and so on.
+ * Aborts a transfer that makes no progress although the follower responds: after one election timeout (rule S6), the
+ * next time after two, and so on.
  */
 export function onSnapshotLook(state: RaftState, leader: Leader, progress: Progress): void {
   const { sending } = progress;
@@ -89,7 +89,7 @@ export function onSnapshotLook(state: RaftState, leader: Leader, progress: Progr
   progress.onSnapshotStalled(++leader.sessions);
 }
 
-/** A snapshot turned out to be damaged when it was read: followers that were to get it wait for another (rule P12). */
+/** A snapshot was found to be corrupt. Followers that were receiving it wait for a new one (rule P12). */
 export function onSnapshotDamaged(state: RaftState, { index }: EntryId): void {
   if (state.snapshot?.index === index) state.snapshotIsDamaged = true;
   const { role } = state;

@@ -1,4 +1,7 @@
-/** What the roles share: term and vote, log and output. {@link send} is the one place that decides what waits for the disk. */
+/**
+ * What the roles share: term and vote, log and output. {@link send} is the one place that decides what waits for the
+ * disk.
+ */
 import { assert, unreachable } from "../lib/assert.ts";
 import type { EventContent, Happened } from "../events/mod.ts";
 import type { Random } from "../lib/random.ts";
@@ -21,24 +24,24 @@ import type {
   Term,
 } from "./types.ts";
 
-/** How long a leader waits for its disk, in times that an election may take: no disk that works takes that long for a write. */
+/** How long a leader waits for its disk, in campaign timeouts. No working disk takes that long for a write. */
 const diskCampaigns = 2;
-/** After so many election timeouts in which nothing happens heartbeats become rarer. */
+/** Heartbeats slow down after this many idle election timeouts. */
 const quietTimeouts = 2;
 
 export class RaftState {
   term: Term;
   vote: NodeId | null;
   role: RoleState;
-  /** The clock at the input being handled. Never goes back. */
+  /** The time of the input being handled. Monotonic. */
   now: Millis;
-  /** When a node that is not leader campaigns. Never before `votesFrom`, unless the leader asks for it. */
+  /** When a non-leader campaigns. Never before `votesFrom`, except in a leadership transfer. */
   electionDeadline: Millis = 0;
-  /** How late this node, its disk and its peers were lately, and therefore how long it waits for them. */
+  /** Timeouts adapted to recent delays of this node, its disk and its peers. */
   readonly timeouts: AdaptiveTimeouts;
-  /** The message of a leader that came last: the next one of the same leader shows how late it is. */
+  /** The last message from a leader, used to measure the delay of that leader's next message. */
   readonly leaderHeard: { from: NodeId; term: Term; at: Millis } = { from: 0, term: 0, at: 0 };
-  /** Whether the election was already put off because this node itself was late: once for each time that the timer is set. */
+  /** Whether the election was postponed because this node ran late. Allowed once per timer reset. */
   private wasPutOff = false;
   /**
    * Until this time the node ignores candidates and their terms (rule E2): an election timeout after it last heard a
@@ -47,22 +50,22 @@ export class RaftState {
   votesFrom: Millis;
   /** The end of every lease that this node may have granted, even before a restart (rules R4 and R6). Only rises. */
   leasedUntil: Millis;
-  /** Pre-votes that were asked for before `votesFrom`: answered then, by candidate, unless a leader is heard before. */
+  /** Pre-vote requests received before `votesFrom`, by candidate. Answered at that time, unless a leader appears. */
   readonly preVotesWaiting = new Map<NodeId, RequestPreVote>();
-  /** Messages that promise nothing about our disk. */
+  /** Messages that do not depend on our disk. */
   messages: Message[] = [];
-  /** Messages that wait for what is written by now. */
+  /** Messages held until everything written so far is durable. */
   promises: Message[] = [];
-  /** Reads that were decided and not yet handed out. */
+  /** Resolved reads not yet handed out. */
   reads: ReadState[] = [];
-  /** Chunks to read and send, and chunks to keep, that were not handed out. */
+  /** Chunks to read and send, and chunks to store, not yet handed out. */
   chunkOrders: ChunkOrder[] = [];
   chunks: InstallSnapshot[] = [];
-  /** What happened and was not handed out yet. */
+  /** Events not yet handed out. */
   events: EventContent[] = [];
-  /** The newest durable snapshot. Invariant: it stands for all that is compacted. */
+  /** The newest durable snapshot. Invariant: it covers all compacted entries. */
   snapshot: SnapshotInfo | null = null;
-  /** Whether it was found damaged, so that nothing of it is sent until there is another (rule P12). */
+  /** Whether that snapshot is corrupt. No snapshot is sent until it is replaced (rule P12). */
   snapshotIsDamaged = false;
   /** Whether the beginning of the log or the snapshot changed since the last write to storage. */
   compactionDue = false;
@@ -71,21 +74,21 @@ export class RaftState {
   /** The write that holds the current hard state: 0 when it came from disk, null while it has not been handed out. */
   hardStateSeq: number | null = 0;
   persistedSeq = 0;
-  /** Whether another node said that this one has left: its own log may never tell it. */
+  /** Whether a peer reported this node's removal, which may never reach its own log. */
   toldRemoved = false;
-  /** The nodes that refused this one because it is bound to another directory (rule P13). */
+  /** The nodes that rejected this node because it is bound to another directory (rule P13). */
   readonly refusedBy = new Map<NodeId, boolean>();
-  /** The next entry that the leader has and this node cannot take, because a newer program made it (rule X4); null if there is none. */
+  /** The leader's next entry, if it was written by a newer version and this node cannot read it (rule X4). */
   unreadable: { readonly index: Index; readonly reason: string } | null = null;
-  /** When the disk last confirmed something, or was given something after it had confirmed all. */
+  /** When the disk last confirmed a write, or was given one while idle. */
   diskHeardAt: Millis;
-  /** When this node last appended something of a client, or decided a read as leader. */
+  /** When this node last appended a client's entry, or handled a read as leader. */
   busyAt: Millis = -Infinity;
   /** When this node last heard a leader, was one itself, or was started. */
   leaderlessFrom: Millis;
-  /** Whether this node sends and expects nothing, because nothing happens in its group: see src/raft/quiescence.ts. */
+  /** Whether the group is quiescent, so that this node sends and expects nothing. See src/raft/quiescence.ts. */
   rests = false;
-  /** Makes the ids of this node's own ReadIndex requests, across roles, so that none is ever reused. */
+  /** The counter for this node's ReadIndex request ids. Kept across roles, so that no id is reused. */
   readRequest = 0;
 
   constructor(
@@ -102,7 +105,7 @@ export class RaftState {
     this.leaderlessFrom = start.now;
     this.diskHeardAt = start.now;
     this.timeouts = new AdaptiveTimeouts(options);
-    // In its first incarnation a node can have promised nothing, so the first leader of a cluster is elected without a wait.
+    // A node's first incarnation cannot have granted a lease, so a cluster's first election needs no wait.
     const restartMs = Math.max(options.electionTimeoutMs, options.leaseMsMax ?? 0);
     this.leasedUntil = boot > 1 ? start.now + restartMs : start.now;
     this.votesFrom = this.leasedUntil;
@@ -112,39 +115,39 @@ export class RaftState {
     return this.options.id;
   }
 
-  /** The configuration that acts: that of the newest such entry in the log, committed or not (rule M1). */
+  /** The active configuration: the newest in the log, committed or not (rule M1). */
   get membership(): Membership {
     return this.log.memberships.current;
   }
 
-  /** What is known to be committed of the configuration. */
+  /** The newest configuration known to be committed. */
   get committedMembership(): Membership {
     return this.log.memberships.at(this.log.commitIndex);
   }
 
   /**
-   * The directory on which `id` counts; 0 while on any. A binding acts when it is appended, as the configuration that it
-   * is part of (rule M1); a node that is being removed stays bound until that is committed.
+   * The directory that `id` is bound to; 0 if unbound. Like its configuration, a binding takes effect when appended
+   * (rule M1). A node that is being removed stays bound until its removal is committed.
    */
   directoryOf(id: NodeId): DirectoryNumber {
     const directory = directoryOf(this.membership, id);
     return directory === 0 ? directoryOf(this.committedMembership, id) : directory;
   }
 
-  /** Whether this node is bound to another directory than its own: then it promises nothing (rule P13). */
+  /** Whether this node is bound to a directory other than its own. It then neither votes nor campaigns (rule P13). */
   get isElsewhere(): boolean {
     const directory = this.directoryOf(this.id);
     return directory !== 0 && directory !== this.options.directory;
   }
 
-  /** Whether this node decides, as far as it knows. */
+  /** Whether this node is a voter in its active configuration. */
   get isVoter(): boolean {
     return isVoter(this.membership, this.id);
   }
 
   /**
-   * Whether this node may ask for votes (rule E8). Until the configuration that removes it is known to be committed, it may be
-   * the only one that can lead to that; it does not count itself then (thesis §4.2.2).
+   * Whether this node may campaign (rule E8). Until its removal is known to be committed, it may be the only node that
+   * can commit it. In that case it does not count its own vote (thesis §4.2.2).
    */
   get mayCampaign(): boolean {
     if (this.isRemoved || this.isElsewhere) return false;
@@ -153,47 +156,47 @@ export class RaftState {
     );
   }
 
-  /** Whether this node has left for good, as far as it knows. */
+  /** Whether this node knows that it was permanently removed. */
   get isRemoved(): boolean {
     return this.toldRemoved || this.hasLeft(this.id);
   }
 
-  /** Whether it is committed that `id` has left: true for ever (rule M11). */
+  /** Whether the removal of `id` is committed, and so permanent (rule M11). */
   hasLeft(id: NodeId): boolean {
     return this.committedMembership.retired.includes(id);
   }
 
   /**
-   * Whether the disk has confirmed nothing for so long that this node should not lead: it acknowledges nothing more, and
-   * heartbeats alone would keep the others from electing another leader (rule P16).
+   * Whether the disk has stalled for so long that this node should step down. It can no longer acknowledge writes, yet
+   * its heartbeats would keep the others from electing a new leader (rule P16).
    */
   get diskHangs(): boolean {
     const waits = this.persistedSeq < this.persistSeq;
     return waits && this.now - this.diskHeardAt >= diskCampaigns * this.campaignMs;
   }
 
-  /** How often the leader is to be heard now. A follower draws it from what the leader last appended, and may be off by one heartbeat. */
+  /** The current heartbeat interval. A follower infers it from the last append, and may be off by one heartbeat. */
   get heartbeatMs(): Millis {
     const { electionTimeoutMs, heartbeatMs, quietHeartbeatMs = heartbeatMs } = this.options;
     return this.now - this.busyAt < quietTimeouts * electionTimeoutMs ? heartbeatMs : quietHeartbeatMs;
   }
 
-  /** How long a peer may be silent before it counts as gone: one election timeout, or more where much is late. */
+  /** How long a peer may be silent before it is considered down: one election timeout, or more after delays. */
   get silenceMs(): Millis {
     return this.timeouts.silenceMs(this.now);
   }
 
-  /** For how long this node has heard no leader, and was none itself. */
+  /** The time since this node last heard from a leader or was leader itself. */
   get leaderlessMs(): Millis {
     return this.now - this.leaderlessFrom;
   }
 
-  /** How long an election or a handover may take: one election timeout, or more where disks or anything else are late. */
+  /** How long an election or a transfer may take: one election timeout, or more after disk or other delays. */
   get campaignMs(): Millis {
     return this.timeouts.campaignMs(this.now);
   }
 
-  /** Whether term and vote are on disk as they are now. */
+  /** Whether the current term and vote are on disk. */
   get hardStateDurable(): boolean {
     return this.hardStateSeq !== null && this.hardStateSeq <= this.persistedSeq;
   }
@@ -219,11 +222,11 @@ export class RaftState {
     this.term = term;
     this.vote = null;
     this.hardStateSeq = null;
-    // What an earlier leader gave us may be overwritten before it is written: then nothing acknowledges it any more (rule P2).
+    // An earlier leader's entries may be overwritten before they are durable, so drop their acknowledgements (rule P2).
     this.promises = this.promises.filter((message) => message.kind !== "AppendEntriesResponse");
   }
 
-  /** Gives the vote of this term away, once (rule P4). */
+  /** Casts this term's only vote (rule P4). */
   voteFor(candidate: NodeId): void {
     assert(this.vote === null || this.vote === candidate, "a second vote in one term");
     if (this.vote === candidate) return;
@@ -231,7 +234,7 @@ export class RaftState {
     this.hardStateSeq = null;
   }
 
-  /** A leader was heard, and may now be silent for a while. */
+  /** Records a message from the leader and resets the election timer. */
   onLeaderHeard(from: NodeId): void {
     const { leaderHeard, now, term } = this;
     if (leaderHeard.from === from && leaderHeard.term === term)
@@ -246,7 +249,10 @@ export class RaftState {
     this.setElectionTimer(silenceMs);
   }
 
-  /** No leader is expected any more. The others may notice that a little later: a candidate that came earlier would wait for them. */
+  /**
+   * Schedules an early election because the leader is gone. Waits briefly, since the others may notice later and would
+   * not vote before then.
+   */
   campaignSoon(): void {
     const { electionTimeoutMs } = this.options;
     const from = Math.max(this.now, this.votesFrom) + electionTimeoutMs / 4;
@@ -260,8 +266,8 @@ export class RaftState {
   }
 
   /**
-   * Draws a fresh timeout, so that two nodes seldom campaign together again (§5.2). A long one is drawn from a narrower range: it is
-   * twice as wide as what was late, and clients wait meanwhile.
+   * Draws a random timeout to make repeated split votes unlikely (§5.2). A long timeout gets proportionally less
+   * jitter, twice the observed delay, because clients are waiting.
    */
   private setElectionTimer(leastMs: Millis): void {
     const spreadMs = Math.max(this.options.electionTimeoutMs, Math.ceil(leastMs / 2));
@@ -270,8 +276,8 @@ export class RaftState {
   }
 
   /**
-   * The loop of this node ran `ms` late. If an election is due, the leader may have been heard all the time: what it sent is
-   * read first, which may take more than one turn (rule X2).
+   * This node's event loop ran `ms` late. If an election is due, the leader's messages may just be unread. Postpones
+   * the election to read them first, which may take several loop iterations (rule X2).
    */
   onLateLoop(ms: Millis): void {
     this.timeouts.onLate(ms, this.now);
@@ -282,8 +288,9 @@ export class RaftState {
   }
 
   /**
-   * Sends a message, now or once everything before it is on disk (§3.8 of the thesis, rules P1 and P2). A vote, a
-   * vote request (which rests on our vote for ourselves) and an acknowledged append promise what a crash must not undo.
+   * Sends a message, immediately or once all earlier writes are durable (§3.8 of the thesis, rules P1 and P2). Votes,
+   * vote requests (which imply a vote for ourselves) and append acknowledgements assert state that must survive a
+   * crash.
    */
   send(message: Message): void {
     switch (message.kind) {
@@ -297,7 +304,7 @@ export class RaftState {
       case "RequestPreVoteResponse":
       case "HeartbeatResponse":
       case "InstallSnapshotResponse":
-        // They speak of a term: a restart must not take it back.
+        // These carry our term, which must not regress after a restart.
         if (this.hardStateDurable) this.messages.push(message);
         else this.promises.push(message);
         return;
@@ -338,7 +345,7 @@ export class RaftState {
     this.promises.push(message);
   }
 
-  /** Tells what happened, to be handed out with what has to be done. */
+  /** Queues an event for the next `Ready`. */
   tell(happened: Happened): void {
     this.events.push({ ...happened, term: this.term });
   }

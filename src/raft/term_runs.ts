@@ -1,8 +1,10 @@
-/** The term of every entry of the log, as runs of equal terms: a few numbers instead of the log, so that no question about a term reads the disk. */
+/** The terms of all log entries, run-length encoded, so that looking up a term never reads the disk. */
 import { assert } from "../lib/assert.ts";
 import type { EntryId, Index, Term } from "./types.ts";
 
-/** Invariant: indexes and terms of the runs both rise strictly; the first run starts right after the compacted entry. */
+/**
+ * Invariant: indexes and terms of the runs both rise strictly; the first run starts right after the compacted entry.
+ */
 export class TermRuns {
   private readonly runs: EntryId[];
 
@@ -19,7 +21,9 @@ export class TermRuns {
     }
   }
 
-  /** The term of entry `index`, which must be the compacted one or lie at or before the end of the log; 0 for index 0. */
+  /**
+   * The term of entry `index`, which must be the compacted one or lie at or before the end of the log; 0 for index 0.
+   */
   termAt(index: Index): Term {
     const last = this.runs.at(-1);
     if (last !== undefined && index >= last.index) return last.term;
@@ -29,7 +33,7 @@ export class TermRuns {
     return this.at(position).term;
   }
 
-  /** Notes that the entry at `index` has `term`; indexes are appended in order. */
+  /** Records that the entry at `index` has `term`. Indexes must be appended in order. */
   append({ index, term }: EntryId): void {
     const last = this.runs.at(-1) ?? this.compacted;
     assert(term >= last.term && index > last.index, "the term fell within the log");
@@ -50,15 +54,15 @@ export class TermRuns {
     else this.runs.splice(0, this.runOf(index) + 1, { index, term: this.termAt(index) });
   }
 
-  /** Forgets everything: the log begins anew after `compacted`. */
+  /** Drops all runs. The log restarts after `compacted`. */
   reset(compacted: EntryId): void {
     this.compacted = compacted;
     this.runs.length = 0;
   }
 
   /**
-   * The last entry at or before `from.index` whose term is at most `from.term`: the only ones that can still agree
-   * with a log whose entry `from.index` has term `from.term`. Whole runs are skipped, one probe a term (rule L9).
+   * The last entry at or before `from.index` whose term is at most `from.term`. No later entry can match a log whose
+   * entry `from.index` has term `from.term`. Skips whole runs, so each term costs one probe (rule L9).
    */
   lastAtMost(from: EntryId): EntryId {
     let index = from.index;
@@ -70,7 +74,7 @@ export class TermRuns {
     return this.compacted;
   }
 
-  /** Where the last terms of the log begin, `count` of them at most, in their order. */
+  /** The first entries of the log's last `count` terms (or fewer), in ascending order. */
   newest(count: number): readonly EntryId[] {
     return this.runs.slice(-count);
   }

@@ -13,15 +13,15 @@ import { newFollower, type Leader } from "./roles.ts";
 import type { RaftState } from "./state.ts";
 import type { Index, NodeId, Term } from "./types.ts";
 
-/** Why a node becomes a follower, and whose message made it one. */
+/** Why a node becomes a follower, and which node's message caused it. */
 export interface StepDownCause {
   readonly reason: FactsOf<"stepped-down">["reason"];
   readonly from: NodeId | null;
 }
 
 /**
- * Follows `leader`, or no leader yet, in `term`; in a new term with no vote given. The data of the earlier role is dropped. `cause`
- * is told if there was one.
+ * Becomes a follower of `leader` (null if unknown) in `term`. A new term clears the vote. Drops the previous role's
+ * state, and emits `cause` if the node was not already a follower.
  */
 export function becomeFollower(
   state: RaftState,
@@ -38,7 +38,7 @@ export function becomeFollower(
     state.tell({ kind: "stepped-down", facts: { role: role.kind, ...cause, refusedBy, forTerm } });
   }
   if (leader !== null) state.tell({ kind: "leader-followed", facts: { leader } });
-  // The other nodes' timers are running, and a term alone must not buy its candidate time (rule E7).
+  // Only a leader has no running timer. For other roles, a new term alone must not reset it (rule E7).
   if (state.role.kind === "leader") {
     state.resetElectionTimer();
     state.leaderlessFrom = state.now;
@@ -61,7 +61,7 @@ export function becomePreCandidate(state: RaftState): void {
   if (tally(state.membership, votes) === "won") becomeCandidate(state, { transfer: false });
 }
 
-/** Begins a term and asks for votes. With `transfer` voters answer although they hear a leader (rule T2). */
+/** Starts a new term and requests votes. With `transfer`, voters respond even if they have a live leader (rule T2). */
 export function becomeCandidate(state: RaftState, { transfer }: { transfer: boolean }): void {
   const preVotes = state.role.kind === "preCandidate" ? answering(state.role.votes, true) : [];
   const transferFrom = transfer ? state.leader : null;
@@ -78,7 +78,9 @@ export function becomeCandidate(state: RaftState, { transfer }: { transfer: bool
   }
 }
 
-/** Takes leadership and appends an empty entry of the new term, through which all older ones commit (§5.4.2, rule L1). */
+/**
+ * Takes leadership and appends an empty entry of the new term, through which all older ones commit (§5.4.2, rule L1).
+ */
 export function becomeLeader(state: RaftState): void {
   assert(state.role.kind === "candidate", "a node that is no candidate won an election");
   const { directories, votes, isHandedOver } = state.role;
@@ -111,18 +113,18 @@ export function becomeLeader(state: RaftState): void {
     leader.progress.set(id, newProgress(state, { session: ++leader.sessions, directory: directories.get(id) ?? 0 }));
   }
   state.role = leader;
-  state.busyAt = -Infinity; // nobody has asked it for anything: it may rest once its members have what it has
+  state.busyAt = -Infinity; // no requests yet, so the group may quiesce once its members are caught up
   state.preVotesWaiting.clear();
   appendEntry(state, "noop", noPayload);
   state.tell({ kind: "noop-appended", facts: { index: state.log.lastIndex } });
 }
 
-/** The nodes that answered so, ascending. */
+/** The nodes whose vote equals `answer`, ascending. */
 function answering(votes: ReadonlyMap<NodeId, boolean>, answer: boolean): readonly NodeId[] {
   return [...votes].flatMap(([id, granted]) => (granted === answer ? [id] : [])).sort((a, b) => a - b);
 }
 
-/** Where the log ends, as events tell it. */
+/** The end of the log, as event fields. */
 export function logEnd({ log }: RaftState): { readonly lastIndex: Index; readonly lastTerm: Term } {
   const { index, term } = log.last;
   return { lastIndex: index, lastTerm: term };

@@ -1,15 +1,15 @@
-/** The nouns of the protocol. Indexes and terms are integers below 2^53; 0 means none. */
+/** The basic types of the protocol. Indexes and terms are integers below 2^53; 0 means none. */
 
 export type NodeId = number;
 export type GroupId = number;
 export type Index = number;
 export type Term = number;
-/** The random number that a data directory was given when it was made, from 1 up to 2^53 - 1; 0 stands for none. */
+/** A random number assigned to a data directory at creation, from 1 to 2^53 - 1; 0 means none. */
 export type DirectoryNumber = number;
-/** Milliseconds on a clock that never goes back and knows no date (rule X1). */
+/** Milliseconds on a monotonic clock, unrelated to wall time (rule X1). */
 export type Millis = number;
 
-/** Where an entry stands and which leader made it; two logs that agree here agree on everything before (§5.3). */
+/** An entry's index and term. Two logs that match here match in all earlier entries (§5.3). */
 export interface EntryId {
   readonly index: Index;
   readonly term: Term;
@@ -26,11 +26,11 @@ export type EntryKind = "noop" | "commands" | "membership";
 export interface Entry extends EntryId {
   readonly kind: EntryKind;
   readonly payload: Uint8Array;
-  /** {@link entryChecksum} of this entry, made once by the leader and verified wherever it is read back (rule P12). */
+  /** {@link entryChecksum} of this entry, computed once by the leader and verified on every read back (rule P12). */
   readonly checksum: number;
 }
 
-/** What a node's promises rest on; durable before any message that promises it (§3.8 of the thesis, rule P1). */
+/** The term and vote. Durable before any message that depends on them is sent (§3.8 of the thesis, rule P1). */
 export interface HardState {
   readonly term: Term;
   /** The candidate that this node voted for in `term`. Never cleared inside a term (rule P4). */
@@ -38,30 +38,33 @@ export interface HardState {
 }
 
 /**
- * The voters, which decide, and the learners, which only receive the log. Each list ascends without repetition.
+ * The voters, which form quorums, and the learners, which only receive the log. Each list is strictly ascending.
  *
- * While `outgoing` is not empty the configuration is joint: a majority of `voters` and one of `outgoing` must agree on
- * everything (thesis §4.3). It ends by itself: once a joint configuration is committed, the leader
- * proposes the one without its outgoing half (rule M5).
+ * While `outgoing` is not empty, the configuration is joint: every decision needs a majority of `voters` and a majority
+ * of `outgoing` (thesis §4.3). Once a joint configuration is committed, the leader automatically proposes the
+ * configuration without the outgoing half (rule M5).
  */
 export interface Membership {
-  /** Elect and commit. Empty only on a node that is to join and has not yet received the log: it waits and never campaigns. */
+  /** Empty only on a joining node that has not yet received the log. Such a node waits and never campaigns. */
   readonly voters: readonly NodeId[];
-  /** The voters of the configuration that is being left; empty but during a change. */
+  /** The voters of the old configuration; empty except during a change. */
   readonly outgoing: readonly NodeId[];
-  /** Receive the log and never count (rule M7). Neither voters nor outgoing. */
+  /** Receive the log but never count towards a quorum (rule M7). Disjoint from `voters` and `outgoing`. */
   readonly learners: readonly NodeId[];
-  /** Outgoing voters that become learners at the end of the change; until then they decide. */
+  /** Outgoing voters that become learners when the change completes. They vote until then. */
   readonly learnersNext: readonly NodeId[];
-  /** Ids that have left. None comes back: its disk would have forgotten what it promised (rule P13). */
+  /** Removed ids. They are never reused, because the new node would lack the old one's votes and log (rule P13). */
   readonly retired: readonly NodeId[];
-  /** Where members listen, by id. Carried along in log and snapshots for the driver; a member may be missing. */
+  /** Member addresses, by id. Stored in the log and snapshots for the driver; a member may be missing. */
   readonly servers: readonly Server[];
-  /** On which data directory a member counts (rule P13), by id. A member that is missing here was not heard as a voter yet, and counts on any. */
+  /**
+   * Directory bindings, by id (rule P13). A member without one has not yet responded as a voter, and may use any
+   * directory.
+   */
   readonly directories: readonly Binding[];
 }
 
-/** A member and the data directory that holds what it has promised. Never changes while it is a member. */
+/** A member and the data directory that holds its votes and log. Fixed for as long as it is a member. */
 export interface Binding {
   readonly id: NodeId;
   readonly directory: DirectoryNumber;
@@ -78,39 +81,38 @@ export interface Server {
 
 export type Role = "follower" | "preCandidate" | "candidate" | "leader";
 
-/** A snapshot that is durable here: what it stands for, and how long its image is. */
+/** A locally durable snapshot: its last entry and its size. */
 export interface SnapshotInfo extends EntryId {
   /** The configuration at `index` (rule M12). */
   readonly membership: Membership;
   readonly bytes: number;
 }
 
-/** What storage knew when it was opened. */
+/** The state that storage recovered when it was opened. */
 export interface Restored {
   readonly hardState: HardState;
   /** The configuration at `compacted`. */
   readonly membership: Membership;
   /** The `membership` entries of the log, in order. */
   readonly memberships: readonly Entry[];
-  /** How often this data directory was opened, this time included: tells messages of one incarnation of a node from those of another (rule L11). */
+  /** How many times this data directory was opened, including now. Identifies the node's incarnation (rule L11). */
   readonly boot: number;
   /** The last entry that compaction removed: index 0 and term 0 as long as the log starts at 1. */
   readonly compacted: EntryId;
-  /** What the snapshot to start from stands for, at or after `compacted`: index 0 and term 0 as long as there is none. */
+  /** The last entry of the snapshot to recover from, at or after `compacted`; index 0 and term 0 if there is none. */
   readonly snapshot: EntryId;
   /** The terms of the log as runs, ascending: from `index` on, entries are of `term`. Empty for an empty log. */
   readonly termRuns: readonly EntryId[];
   readonly lastIndex: Index;
-  /** The newest entry of the log that was noted as committed; left out where no note counts. */
+  /** The newest log entry recorded as committed; omitted if there is no valid commit marker. */
   readonly committed?: EntryId;
 }
 
 /** Reads entries that are durable. Synchronous: the core never awaits. */
 export interface LogReader {
   /**
-   * The entries from `from` up to `to`, both included, ending early once `bytesMax` payload bytes are exceeded, but
-   * never empty. All of them are known to exist; a missing or damaged one throws and stops the process. The caller gets
-   * payloads of its own.
+   * The entries from `from` to `to` inclusive. Stops early once the payloads exceed `bytesMax`, but is never empty. All
+   * entries must exist; a missing or corrupt one throws and stops the process. The caller owns the payloads.
    */
   entries(range: { readonly from: Index; readonly to: Index; readonly bytesMax: number }): readonly Entry[];
 }
