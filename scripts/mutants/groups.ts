@@ -6,7 +6,7 @@ export const groupsMutants: readonly Mutant[] = [
     "a write of one group lets go the promises of another",
     {
       file: "src/replica/hosted_group.ts",
-      find: "/** How long a commit may wait to be noted, in milliseconds. */",
+      find: "/** How long writing a commit marker may be delayed, in milliseconds. */",
       replace:
         "const shared = new WeakMap();\nconst sharedOf = (node: Transport): RingQueue<{ seq: number; messages: readonly Message[] }> => {\n  if (!shared.has(node)) shared.set(node, new RingQueue());\n  return shared.get(node);\n};\n/** Milliseconds. */",
     },

@@ -6,7 +6,7 @@ export const snapshotsMutants: readonly Mutant[] = [
     "log compacted before the snapshot is durable",
     {
       file: "src/replica/snapshotter.ts",
-      find: "writer.commit(); // and only then may anything be compacted (rule S1)",
+      find: "writer.commit(); // only now may the log be compacted (rule S1)",
       replace: "Object.assign(this, { late: writer });",
     },
     {

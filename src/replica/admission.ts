@@ -1,39 +1,39 @@
 /**
- * How much may wait to be written. Beyond a bound of bytes more would only wait longer, and the bound follows from how
- * long requests wait: it shrinks while that is too long, and grows while it is short. So an overloaded leader refuses
- * at once, and what it admits is done soon.
+ * Admission control for writes. Beyond some number of queued bytes, more load only adds latency. The limit adapts: it
+ * shrinks while requests wait too long and grows while waits are short. An overloaded leader thus rejects requests
+ * immediately and completes the admitted ones quickly.
  */
 import type { Millis } from "../raft/mod.ts";
 import type { ReplicaLimits } from "./limits.ts";
 
-/** What one request brings. */
+/** The size of one request. */
 export interface Burden {
   readonly bytes: number;
   readonly count: number;
 }
 
-/** Less than this is never too much. Bytes. */
+/** The lowest value of the adaptive limit. Bytes. */
 const boundBytesMin = 1024 * 1024;
-/** Before anything is known about how fast this machine is. Bytes. */
+/** The initial limit, before the machine's speed is known. Bytes. */
 const boundBytesFirst = 4 * 1024 * 1024;
 
 export class Admission {
   private bytes = 0;
   private count = 0;
   private boundBytes: number;
-  /** When the bound was lowered last: requests that came before say nothing about the new one. */
+  /** When the limit was last lowered. Requests admitted earlier say nothing about the new limit. */
   private loweredAt: Millis = -Infinity;
 
   constructor(private readonly limits: Pick<ReplicaLimits, "waitingBytesMax" | "waitingWritesMax" | "waitGoalMs">) {
     this.boundBytes = Math.min(boundBytesFirst, limits.waitingBytesMax);
   }
 
-  /** How many commands have entered and not left. */
+  /** The number of admitted commands that have not completed. */
   get waiting(): number {
     return this.count;
   }
 
-  /** Whether there is room. A request that is alone always fits. */
+  /** Whether the request fits. A request always fits if nothing else is waiting. */
   admits({ bytes, count }: Burden): boolean {
     if (this.count === 0) return true;
     return this.bytes + bytes <= this.boundBytes && this.count + count <= this.limits.waitingWritesMax;
@@ -44,13 +44,13 @@ export class Admission {
     this.count += count;
   }
 
-  /** The request has ended without being applied. */
+  /** Releases a request that ended without being applied. */
   leave({ bytes, count }: Burden): void {
     this.bytes -= bytes;
     this.count -= count;
   }
 
-  /** The request is applied. */
+  /** Releases an applied request and adapts the limit to its latency. */
   leaveApplied(burden: Burden, { enteredAt, now }: { readonly enteredAt: Millis; readonly now: Millis }): void {
     this.leave(burden);
     const { waitGoalMs, waitingBytesMax } = this.limits;

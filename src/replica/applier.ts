@@ -1,4 +1,7 @@
-/** Committed entries on their way into the state machine: at once as a rule, over several turns where a heavy command stands among them. */
+/**
+ * Applies committed entries to the state machine: usually immediately, but over several loop iterations if a command is
+ * expensive.
+ */
 import { release } from "../lib/release.ts";
 import { RingQueue } from "../lib/ring_queue.ts";
 import type { ByteWriter } from "../lib/byte_writer.ts";
@@ -7,31 +10,31 @@ import type { Entry } from "../raft/mod.ts";
 
 export interface ApplierPorts {
   readonly machine: Machine;
-  /** Takes the results of `entry`; null where no client waits for them. Called once for each entry. */
+  /** The buffer for the results of `entry`; null if no client is waiting. Called once per entry. */
   readonly resultsFor: (entry: Entry) => ByteWriter | null;
-  /** Called once `entry` is applied as a whole. */
+  /** Called once `entry` is fully applied. */
   readonly onApplied: (entry: Entry) => void;
 }
 
 export class Applier {
-  /** The first may be applied in part. */
+  /** The first entry may be partly applied. */
   private readonly queue = new RingQueue<{ readonly entry: Entry; readonly isCopy: boolean }>();
-  /** For the first, once it is begun. */
+  /** The result buffer of the first entry, once it has started. */
   private results: ByteWriter | null = null;
 
   constructor(private readonly ports: ApplierPorts) {}
 
-  /** Whether entries wait for the next turn. No others should be added meanwhile: here they would stay in memory. */
+  /** Whether entries are left for the next loop iteration. Add no more meanwhile: they would be held in memory. */
   get isBehind(): boolean {
     return this.queue.length > 0;
   }
 
-  /** Takes in the next committed entries; payloads of copies are referenced nowhere else. {@link run} follows. */
+  /** Queues committed entries for {@link run}. With `areCopies`, their payloads are referenced nowhere else. */
   add(entries: readonly Entry[], { areCopies }: { readonly areCopies: boolean }): void {
     for (const entry of entries) this.queue.push({ entry, isCopy: areCopies });
   }
 
-  /** Applies what is there, up to the end of a slice. */
+  /** Applies queued entries until none is left or the machine yields. */
   run(): void {
     const { machine, resultsFor, onApplied } = this.ports;
     for (let first = this.queue.peek(); first !== undefined; first = this.queue.peek()) {
@@ -40,12 +43,12 @@ export class Applier {
       if (!machine.apply(entry, this.results)) return;
       this.queue.shift();
       onApplied(entry);
-      // A long log that is applied after a start would else lie in memory until the collector comes by.
+      // Otherwise replaying a long log would hold it in memory until the next garbage collection.
       if (isCopy) release(entry.payload);
     }
   }
 
-  /** A snapshot took the place of the state machine, and of all that waits here. */
+  /** Drops the queued entries, which an installed snapshot has superseded. */
   clear(): void {
     while (this.queue.length > 0) this.queue.shift();
   }

@@ -1,4 +1,7 @@
-/** Collects the commands of a turn into payloads, each of which becomes one log entry: load makes batches bigger, not queues longer. */
+/**
+ * Batches the commands of a loop iteration into payloads, one per log entry. Under load, batches grow instead of
+ * queues.
+ */
 import { ByteWriter } from "../lib/byte_writer.ts";
 import { RingQueue } from "../lib/ring_queue.ts";
 import type { PayloadFormat } from "./machine.ts";
@@ -11,19 +14,19 @@ export interface BatchPart {
   readonly done: (outcome: WriteOutcome) => void;
 }
 
-/** A payload that is complete, with its parts in order. */
+/** A sealed payload, with its parts in order. */
 export interface Batch {
   readonly payload: Uint8Array;
   readonly parts: readonly BatchPart[];
 }
 
-/** From here on a copy, whose memory is new each time, costs more than an entry of its own. Bytes. */
+/** From this size on, copying into newly allocated memory costs more than a separate entry. Bytes. */
 const adoptedBytesMin = 16 * 1024;
 
 export class Batcher {
   private readonly open = new ByteWriter(4096);
   private parts: BatchPart[] = [];
-  /** Of all commands in {@link open}. */
+  /** The stamp shared by all commands in {@link open}. */
   private stamp = 0;
   private readonly header = new ByteWriter(16);
   private readonly sealed = new RingQueue<Batch>();
@@ -33,7 +36,7 @@ export class Batcher {
     private readonly format: PayloadFormat,
   ) {}
 
-  /** Adds commands that must stay together. Few are copied one after the other; many become a payload where they lie. */
+  /** Adds commands that must share an entry. Small requests are copied; a large one becomes a payload in place. */
   add({ commands, owned, stamp = 0 }: WriteRequest, part: BatchPart): void {
     if (this.open.length > 0 && stamp !== this.stamp) this.seal();
     this.stamp = stamp;
@@ -49,23 +52,23 @@ export class Batcher {
     if (this.open.length >= this.payloadBytesMax) this.seal();
   }
 
-  /** Whether all that waits is one open batch of less than `bytesMin`. */
+  /** Whether the only pending data is an open batch smaller than `bytesMin`. */
   isSmall(bytesMin: number): boolean {
     return this.sealed.length === 0 && this.open.length < bytesMin;
   }
 
-  /** The oldest batch, sealing the open one if no other waits; it stays until {@link drop}. */
+  /** The oldest batch, which stays queued until {@link drop}. Seals the open batch if there is no other. */
   peek(): Batch | undefined {
     if (this.sealed.length === 0 && this.open.length > 0) this.seal();
     return this.sealed.peek();
   }
 
-  /** Forgets the oldest batch: it was proposed. */
+  /** Removes the oldest batch, once it is proposed. */
   drop(): void {
     this.sealed.shift();
   }
 
-  /** Takes out all requests that wait: none of their commands was proposed. */
+  /** Removes and returns all pending requests. None of their commands was proposed. */
   takeAll(): readonly BatchPart[] {
     const parts: BatchPart[] = [];
     for (let batch = this.peek(); batch !== undefined; batch = this.peek()) {
@@ -81,7 +84,7 @@ export class Batcher {
     this.sealed.push({ payload: this.open.take(), parts });
   }
 
-  /** Makes a payload of the commands and the bytes before them, after all that came earlier. */
+  /** Queues the commands as a payload without copying them, writing the header into the preceding bytes. */
   private adopt(commands: Uint8Array, part: BatchPart): void {
     if (this.open.length > 0) this.seal();
     const headerBytes = this.format.headerBytes(this.stamp);

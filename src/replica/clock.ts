@@ -1,10 +1,12 @@
-/** The port to time: a monotonic clock and two ways to be called later. The simulator has its own. */
+/**
+ * The time interface: a monotonic clock and two ways to schedule a callback. The simulator has its own implementation.
+ */
 import type { Millis } from "../raft/mod.ts";
 
 export interface Clock {
-  /** Milliseconds since some fixed moment; never goes back, may have a fraction. */
+  /** Milliseconds since an arbitrary origin. Monotonic, and may be fractional. */
   now(): Millis;
-  /** Calls `callback` once, no earlier than `deadline`; returns how to prevent that. */
+  /** Calls `callback` once, no earlier than `deadline`. Returns a function that cancels the call. */
   at(deadline: Millis, callback: () => void): () => void;
   /** Calls `callback` once, after the events that have already arrived were delivered. */
   defer(callback: () => void): void;

@@ -1,4 +1,4 @@
-/** The settings that a node starts with, besides its ports. */
+/** A node's startup settings. Its dependencies are in `ports.ts`. */
 import type { DirectoryNumber, Membership, NodeId, Server } from "../raft/mod.ts";
 import type { ReplicaLimits } from "./limits.ts";
 
@@ -7,18 +7,20 @@ export interface ReplicaConfig {
   readonly cluster: string;
   /** 32 hexadecimal digits. */
   readonly clusterId: string;
-  /** That of the data directory in which this node keeps what it promises (rule P13). */
+  /** The number of the data directory that holds this node's votes and log (rule P13). */
   readonly directoryNumber: DirectoryNumber;
   readonly version: string;
   readonly pid: number;
-  /** Where nodes listen, as far as the operator said so: counts more than what the log says. */
+  /** Node addresses given by the operator. They override the addresses in the log. */
   readonly servers: readonly Server[];
   /** The first configuration, if the store is new. */
   readonly bootstrap: Membership;
   readonly limits: ReplicaLimits;
   readonly transportKind: string;
-  /** Distinguishes the key of the cluster from others without revealing it; null where there is none. */
+  /** A fingerprint of the cluster key that does not reveal it; null if there is no key. */
   readonly clusterKey: string | null;
-  /** Whether anybody who reaches the replicate port from another machine is believed: users would protect nothing. */
+  /**
+   * Whether the replicate port accepts unauthenticated peers from other hosts, which would bypass user authentication.
+   */
   readonly acceptsStrangers?: () => boolean;
 }

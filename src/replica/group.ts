@@ -1,6 +1,6 @@
 /**
- * One replicated group on this node: its core, its state machine, and the requests that wait for either. Passes on requests,
- * and carries out what the core says except for what all groups share: disk, network and time.
+ * One replicated group on this node: its core, its state machine and their pending requests. Routes requests and
+ * processes the core's output, except for what all groups share: disk, network and time.
  */
 import type { EventLog, Happened } from "../events/mod.ts";
 import type { Logger } from "../lib/logger.ts";
@@ -49,13 +49,13 @@ export interface GroupPorts<M extends Machine> {
   readonly snapshots: SnapshotStore;
   readonly newMachine: (context: MachineContext) => M;
   readonly random: Random;
-  /** The clock; never goes back. */
+  /** The monotonic clock. */
   readonly now: () => Millis;
   readonly logger: Logger;
   readonly events: EventLog;
   /** Called after each change of role, term, leader or readiness. */
   readonly onChange: () => void;
-  /** Called when there is something to do in a next turn that no request brought. */
+  /** Schedules another loop iteration, for work that no incoming request would trigger. */
   readonly wake: () => void;
 }
 
@@ -132,12 +132,12 @@ export class Group<M extends Machine = Machine> {
     });
   }
 
-  /** Tells what happened on this node, besides what its core tells. */
+  /** Emits an event that does not come from the core. */
   tell(happened: Happened): void {
     this.events.add({ ...happened, term: this.raft.view.term });
   }
 
-  /** A leader is known and has committed in its term, so that a request would not have to wait for that. */
+  /** Whether a leader is known and has committed in its term, so that requests need not wait for that. */
   get ready(): boolean {
     const { leader, log, term } = this.raft.view;
     return leader !== null && log.termAt(log.commitIndex) === term;
@@ -148,7 +148,7 @@ export class Group<M extends Machine = Machine> {
     return this.writes.pending;
   }
 
-  /** Queues commands to be proposed at the end of the turn, or refuses them at once. */
+  /** Queues commands to be proposed at the end of the loop iteration, or rejects them immediately. */
   write(request: WriteRequest, done: (outcome: WriteOutcome) => void): void {
     const refusal = this.refusal();
     if (refusal !== null) done(refusal);
@@ -173,25 +173,25 @@ export class Group<M extends Machine = Machine> {
     if (machine.isApplying) return null;
     const index = machine.appliedIndex;
     const membership = log.memberships.at(index);
-    // It is new, has no configuration yet because it is joining, or is still applying its log.
+    // The node is new, is joining and has no configuration yet, or is still replaying its log.
     if (index === 0 || membership.voters.length === 0 || !this.reads.hasReplayed) return null;
     return { group: this.id, index, term: log.termAt(index), membership };
   }
 
   transferLeader(to: number | null, now: Millis, done: (outcome: TransferOutcome) => void): void {
     if (this.stopping) return done(refuse(this.raft.view, "stopping"));
-    this.submitAll(now); // what came before the transfer is proposed before it
+    this.submitAll(now); // propose earlier requests before the transfer
     this.transfers.start(to, now, done);
   }
 
   changeMembership(wish: MembershipWish, now: Millis, done: (outcome: MembershipOutcome) => void): void {
     const refusal = this.refusal();
     if (refusal !== null) return done(refusal);
-    this.submitAll(now); // what came before the change is proposed before it
+    this.submitAll(now); // propose earlier requests before the change
     this.changes.start(wish, now, done);
   }
 
-  /** A message of a peer. */
+  /** Handles a message from a peer. */
   step(message: Message, now: Millis): void {
     this.raft.step(message.kind === "AppendEntries" ? readable(message, this.machine.format) : message, now);
     const { unreadable } = this.raft.view;
@@ -203,13 +203,13 @@ export class Group<M extends Machine = Machine> {
     });
   }
 
-  /** When {@link tick} or {@link submit} has something to do next. */
+  /** When {@link tick} or {@link submit} must next be called. */
   get deadline(): Millis {
     const { raft, writes, transfers, changes, machine } = this;
     return Math.min(raft.deadline, writes.deadline, transfers.deadline, changes.deadline, machine.deadline ?? Infinity);
   }
 
-  /** `lateMs` says by how much the last timer of this node came late. */
+  /** `lateMs` is how late this node's last timer fired. */
   tick(now: Millis, lateMs: Millis): void {
     if (this.raft.view.rests) this.raft.passTime(now);
     if (lateMs > 0) this.raft.ranLate(lateMs, now);
@@ -220,7 +220,10 @@ export class Group<M extends Machine = Machine> {
     this.machine.tick?.(now);
   }
 
-  /** Hands what has arrived in this turn to the core, but for what waits for more. `now` is no earlier than its arrival. */
+  /**
+   * Submits this loop iteration's requests to the core, except those held for batching. `now` must not precede their
+   * arrival.
+   */
   submit(now: Millis): void {
     this.reads.submit(now);
     this.writes.submit();
@@ -232,12 +235,12 @@ export class Group<M extends Machine = Machine> {
     this.writes.propose();
   }
 
-  /** Asks the core what is to be done. While a heavy entry is being applied no others are taken out of the log. */
+  /** Takes the core's pending work. Takes no committed entries while an expensive entry is being applied. */
   takeReady(): Ready | null {
     return this.raft.ready({ takesCommitted: !this.applier.isBehind });
   }
 
-  /** Whether an entry is applied in part, and {@link goOnApplying} is to be called in the next turn. */
+  /** Whether an entry is partly applied, so that {@link goOnApplying} must be called in the next loop iteration. */
   get isApplying(): boolean {
     return this.applier.isBehind;
   }
@@ -247,7 +250,7 @@ export class Group<M extends Machine = Machine> {
     this.reads.onApplied();
   }
 
-  /** Takes one more step of a long read, if there is one: to be called once in each turn. */
+  /** Runs one step of a long read, if there is one. Call once per loop iteration. */
   goOnReading(): void {
     this.reads.goOn();
   }
@@ -265,7 +268,7 @@ export class Group<M extends Machine = Machine> {
       this.machine.onAppliedAsLeader?.(this.now());
   }
 
-  /** Carries out the part of `ready` that concerns this group alone, after its messages and its write were handed over. */
+  /** Processes the group-local part of `ready`, after its messages and its write were submitted. */
   carryOut(ready: Ready, now: Millis): void {
     if (ready.softState !== null) this.onSoftState(ready.softState, now);
     this.metrics.onCommitted(this.raft.view.log.commitIndex, this.now);
@@ -319,7 +322,7 @@ export class Group<M extends Machine = Machine> {
     this.changes.onApplied(entry, () => log.memberships.at(entry.index), leader);
   }
 
-  /** Answers all requests that wait: from now on none is taken in. */
+  /** Fails all pending requests and rejects new ones. */
   stop(): void {
     this.stopping = true;
     this.writes.stop();
@@ -330,7 +333,7 @@ export class Group<M extends Machine = Machine> {
   }
 }
 
-/** The batch up to the first entry that this program could not apply: what it cannot apply must not reach its log (rule X4). */
+/** Cuts the batch before the first entry that this build cannot apply, which must not enter its log (rule X4). */
 function readable(message: AppendEntries, format: PayloadFormat): AppendEntries {
   for (const [position, { kind, payload }] of message.entries.entries()) {
     const problem = kind === "commands" ? format.check(payload) : null;

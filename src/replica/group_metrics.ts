@@ -1,18 +1,18 @@
-/** What a group counts and times for its operator. Plain numbers, read when `GET /metrics` asks; nothing here decides anything. */
+/** A group's counters and timings. They are only read by `GET /metrics` and never affect behavior. */
 import { Durations } from "../lib/duration_histogram.ts";
 import { RingQueue } from "../lib/ring_queue.ts";
 import type { Index, Millis, NodeId, RaftState, SoftState, Term } from "../raft/mod.ts";
 import type { Transport } from "../transport/mod.ts";
 import type { Refusal, WriteOutcome } from "./outcomes.ts";
 
-/** Why a write that this node took in as the leader was not confirmed. */
+/** Why a write that this node accepted as leader was not confirmed. */
 export type WriteFailure = Refusal["reason"] | (WriteOutcome & { readonly kind: "unknown" })["reason"];
 
 export interface PeerLoad {
   readonly id: NodeId;
-  /** What waits to be sent to it. */
+  /** Bytes queued for sending to the peer. */
   readonly queuedBytes: number;
-  /** On the leader: appends that were sent to it and not acknowledged; null elsewhere. */
+  /** Unacknowledged appends to the peer; null unless this node is leader. */
   readonly appendsInFlight: number | null;
 }
 
@@ -42,18 +42,18 @@ export class GroupMetrics {
     removed: 0,
     leadershipLost: 0,
   };
-  /** Queries that this node answered from its store. */
+  /** Queries that this node served from its store. */
   reads = 0;
   /** On the leader: from the proposal of an entry until a majority stores it. */
   readonly commits = new Durations();
-  /** What the state machine takes of one turn for committed entries. */
+  /** Time spent applying committed entries, per loop iteration. */
   readonly applies = new Durations();
-  /** Proposed and not committed. Invariant: indexes rise strictly. */
+  /** Proposed but uncommitted entries. Invariant: indexes strictly increase. */
   private readonly underway = new RingQueue<{ readonly index: Index; readonly at: Millis }>();
   private leadership: { readonly leader: NodeId; readonly term: Term } | null = null;
 
   onRole({ leader, term, role }: SoftState): void {
-    // Others may replace what this node proposed.
+    // Another leader may overwrite this node's proposals.
     if (role !== "leader") while (this.underway.shift() !== undefined);
     if (leader === null || (leader === this.leadership?.leader && term === this.leadership.term)) return;
     this.leadership = { leader, term };
@@ -64,7 +64,7 @@ export class GroupMetrics {
     this.underway.push({ index, at: now });
   }
 
-  /** Everything up to `index` is committed. The clock is asked only where that is news. */
+  /** Everything up to `index` is committed. Reads the clock only if a tracked proposal is affected. */
   onCommitted(index: Index, clock: () => Millis): void {
     let first = this.underway.peek();
     if (first === undefined || first.index > index) return;

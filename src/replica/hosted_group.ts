@@ -1,6 +1,6 @@
 /**
- * One group on this node, with what has to do with disk and network alone: writes that were confirmed and that its core does not know
- * of yet, messages that wait for a write, and the notes of what is committed.
+ * The disk and network side of one group on this node: write completions not yet passed to the core, messages that wait
+ * for a write, and commit markers.
  */
 import type { EventLog } from "../events/mod.ts";
 import type { Due } from "../lib/deadline_heap.ts";
@@ -12,7 +12,7 @@ import type { Clock } from "./clock.ts";
 import type { Group } from "./group.ts";
 import type { Machine } from "./machine.ts";
 
-/** How long a commit may wait to be noted, in milliseconds. */
+/** How long writing a commit marker may be delayed, in milliseconds. */
 const notePauseMs = 10;
 
 export interface HostedGroupPorts<M extends Machine> {
@@ -32,17 +32,17 @@ export class HostedGroup<M extends Machine = Machine> implements Due {
   readonly id: GroupId;
   readonly group: Group<M>;
   readonly events: EventLog;
-  /** Whether the next turn looks after it. */
+  /** Whether the group is scheduled for the next loop iteration. */
   isListed = false;
-  /** Whether this node has let go of it. */
+  /** Whether this node has stopped hosting the group. */
   isGone = false;
-  /** Writes that storage confirmed and the core does not know of yet. */
+  /** Writes that storage confirmed, not yet reported to the core. */
   private readonly confirmed = new RingQueue<number>();
-  /** Messages that leave once the write `seq` of this group is durable. */
+  /** Messages to send once this group's write `seq` is durable. */
   private readonly promised = new RingQueue<{ readonly seq: number; readonly messages: readonly Message[] }>();
-  /** The configuration when the ports were last told. */
+  /** The configuration at the last call of `onMembership`. */
   private membership: Membership;
-  /** The newest entry that storage was asked to note as committed. */
+  /** The newest index that storage was asked to record as committed. */
   private notedIndex = 0;
   private noteIsDue = false;
 
@@ -53,7 +53,7 @@ export class HostedGroup<M extends Machine = Machine> implements Due {
     this.membership = ports.group.raft.view.membership;
   }
 
-  /** Asks the core once what to do. */
+  /** Takes the core's pending work. */
   takeReady(): Ready | null {
     const ready = this.group.takeReady();
     if (ready === null) return null;
@@ -78,17 +78,17 @@ export class HostedGroup<M extends Machine = Machine> implements Due {
     if (write.thenSend.length > 0) this.promised.push({ seq: write.seq, messages: write.thenSend });
   }
 
-  /** Storage has confirmed a write of this group: {@link takeConfirmed} goes on from there. */
+  /** Queues a write completion for {@link takeConfirmed}. */
   onPersisted(seq: number): void {
     this.confirmed.push(seq);
   }
 
-  /** Tells the core what is durable, and only then lets go what promised it (rules P1 and P2). */
+  /** Reports durable writes to the core, and only then sends the messages that depend on them (rules P1 and P2). */
   takeConfirmed(now: Millis): void {
     const { group, confirmed, promised } = this;
     for (let seq = confirmed.shift(); seq !== undefined; seq = confirmed.shift()) {
       group.raft.persisted(seq, now);
-      this.events.addAll(group.raft.takeEvents()); // what is on disk is told before another node can answer to it
+      this.events.addAll(group.raft.takeEvents()); // emit the write's events before a peer can respond
       group.snapshotter.onPersisted(seq);
       for (let first = promised.peek(); first !== undefined && first.seq <= seq; first = promised.peek()) {
         this.ports.transport.send(this.stillTrue(first.messages));
@@ -104,13 +104,13 @@ export class HostedGroup<M extends Machine = Machine> implements Due {
     return promises.some(isOld) ? promises.filter((message) => !isOld(message)) : promises;
   }
 
-  /** For the next start: without a majority it serves what it knows to be committed. */
+  /** Records the commit index, so that after a restart the node can serve committed data without a quorum. */
   noteCommitted(): void {
     const { committedHere } = this.group.raft.view.log;
     if (this.noteIsDue || committedHere === null || committedHere.index <= this.notedIndex) return;
     this.noteIsDue = true;
     const { clock, storage } = this.ports;
-    // Under load the next write takes it along; one that is noted beside each write slows the disk by a tenth.
+    // Under load the marker piggybacks on the next write. A separate marker per write slows the disk by a tenth.
     clock.at(clock.now() + notePauseMs, () => {
       this.noteIsDue = false;
       const newest = this.group.raft.view.log.committedHere;
@@ -120,7 +120,7 @@ export class HostedGroup<M extends Machine = Machine> implements Due {
     });
   }
 
-  /** Answers all requests that wait, and takes part in nothing more. */
+  /** Fails all pending requests and stops the group. */
   stop(): void {
     if (this.isGone) return;
     this.isGone = true;

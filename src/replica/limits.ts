@@ -2,39 +2,42 @@
 import { assert } from "../lib/assert.ts";
 
 export interface ReplicaLimits {
-  /** How long a follower hears nothing before it starts an election; each wait is drawn from [1, 2] times this. Milliseconds. */
+  /**
+   * How long a follower waits for the leader before it starts an election. Each timeout is drawn from [1, 2] times this
+   * value. Milliseconds.
+   */
   readonly electionTimeoutMs: number;
   /**
-   * The longest that a silent peer is waited for where the machine or its peers are late, in election timeouts. Clients wait for five
-   * seconds: a leader that dies on a busy machine must be replaced before.
+   * The upper bound of the adaptive silence timeout, in election timeouts. Clients wait for five seconds, and a leader
+   * that dies on a busy machine must be replaced within that time.
    */
   readonly silenceTimeoutsMax: number;
-  /** The longest that an election may take before the next one begins, in election timeouts: enough for disks that sync in a second. */
+  /** The longest an election may take before it is retried, in election timeouts. Allows for a one-second fsync. */
   readonly campaignTimeoutsMax: number;
-  /** How often a leader that has nothing to send makes itself heard. Milliseconds, well below the election timeout. */
+  /** The heartbeat interval. Milliseconds, well below the election timeout. */
   readonly heartbeatMs: number;
   /**
-   * How long nothing happens in the group of a space before it rests, which ends its heartbeats. To rest and to wake cost as many messages as
-   * two rounds of those; so it begins soon after, and never under a stream of requests. Milliseconds.
+   * How long a space's group is idle before it quiesces and stops its heartbeats. Quiescing and waking cost as many
+   * messages as two heartbeat rounds, so this is short, but never reached under a stream of requests. Milliseconds.
    */
   readonly restAfterMs: number;
   /**
-   * How long followers may wait to hear that an entry is committed, for the next entry to tell them: alone it costs as many
-   * messages as an entry. Longer than a put takes, and too short to be noticed by clients that watch a follower. Milliseconds.
+   * How long a commit notification may wait to piggyback on the next entry. Sent alone, it costs as many messages as an
+   * entry. Longer than a put takes, but too short for clients that watch a follower to notice. Milliseconds.
    */
   readonly commitNewsMs: number;
   /**
-   * How long reads may wait for the round of earlier ones to be answered, to share the next round with all that come meanwhile:
-   * each costs every node a message and a turn. Longer than a round takes between near machines. Milliseconds.
+   * How long reads wait for an earlier read's round to complete, so that they can share the next round. Each round
+   * costs every node a message and a loop iteration. Longer than a round between nearby machines. Milliseconds.
    */
   readonly readRoundMs: number;
-  /** From so many requests in the last round on, reads wait for more as long as every turn brings some. */
+  /** If the last round had at least this many reads, new reads are batched while every loop iteration adds more. */
   readonly readsDelayedMin: number;
-  /** The most that they wait: less than a round takes. Milliseconds. */
+  /** The maximum delay for that batching: less than a round takes. Milliseconds. */
   readonly readDelayMs: number;
   /**
-   * How many times as fast as another's the clock of any node may run, at most: what reads with a lease trust. Quartz
-   * and the corrections of NTP together stay within 0.1 %; a tenth is far from that, and costs a lease little.
+   * The maximum ratio between the clock rates of any two nodes, which lease reads rely on. Quartz drift and NTP
+   * corrections together stay within 0.1 %. A tenth leaves a wide margin and shortens a lease only slightly.
    */
   readonly clockRatioMax: number;
   /**
@@ -44,59 +47,83 @@ export interface ReplicaLimits {
   readonly leaseMsMax: number;
   /** How long after the last lease read a leader keeps its lease. Without one, failover is faster. Milliseconds. */
   readonly leaseIdleMs: number;
-  /** How much earlier a lease ends than it could, for clocks that are read in coarse steps. Milliseconds. */
+  /** How much a lease is shortened to allow for coarse clocks. Milliseconds. */
   readonly leaseMarginMs: number;
-  /** Where a batch is sealed although more commands wait: bigger ones gain no throughput and cost latency. Bytes. */
+  /** The size at which a batch is sealed. Larger batches add latency without adding throughput. Bytes. */
   readonly payloadBytesMax: number;
   /**
    * Group commit: while this many entries are uncommitted, a batch smaller than {@link batchBytesMin} stays open until
    * the next commit. With a depth of 1, a write would often wait for two round trips.
    */
   readonly uncommittedProposalsMax: number;
-  /** Enough for an entry of its own. Bytes. */
+  /** The size from which a batch is worth its own entry. Bytes. */
   readonly batchBytesMin: number;
-  /** The most payload that one AppendEntries carries. Bytes. */
+  /** The maximum payload of one AppendEntries. Bytes. */
   readonly appendBytesMax: number;
-  /** The window of one follower: appends that are on their way and not acknowledged. */
+  /** The window of one follower: the maximum number of unacknowledged appends. */
   readonly inflightMessagesMax: number;
   /** The same window in payload bytes, which bounds what a slow follower holds in memory. */
   readonly inflightBytesMax: number;
-  /** The uncommitted tail of the log; beyond it nothing is proposed (rule L12). What a busy machine commits in a fifth of a second. Bytes. */
+  /**
+   * The maximum uncommitted tail of the log; proposals pause beyond it (rule L12). About what a busy machine commits in
+   * a fifth of a second. Bytes.
+   */
   readonly uncommittedBytesMax: number;
-  /** The newest entries that stay in memory for followers that lag a little; older ones are read from disk. Few, so that they die young for the collector. Bytes. */
+  /**
+   * The log tail kept in memory for followers that lag slightly; older entries are read from disk. Small, so that
+   * entries die in the garbage collector's young generation. Bytes.
+   */
   readonly tailBytesMax: number;
-  /** Commands that wait to be proposed or to be applied; beyond it they are refused as overloaded. What is allowed at a time is less while they wait for long. Bytes. */
+  /**
+   * The limit on commands waiting to be proposed or applied; further commands are rejected as overloaded. The effective
+   * limit is lower while latency is high. Bytes.
+   */
   readonly waitingBytesMax: number;
-  /** The same in number. */
+  /** The same limit as a number of commands. */
   readonly waitingWritesMax: number;
-  /** How long a write may wait before less is let in: well below what people notice, well above what a full batch takes. Milliseconds. */
+  /**
+   * The write latency above which admission is reduced: well below what people notice, and well above what a full batch
+   * takes. Milliseconds.
+   */
   readonly waitGoalMs: number;
-  /** Reads that wait for their index; beyond it they are refused as overloaded. */
+  /** The limit on reads waiting for their index; further reads are rejected as overloaded. */
   readonly waitingReadsMax: number;
-  /** The same in bytes of their queries. */
+  /** The same limit in query bytes. */
   readonly waitingReadBytesMax: number;
-  /** The most committed payload applied at once, of which a turn has a few: a long backlog must not silence the heartbeats. Bytes. */
+  /**
+   * The maximum committed payload applied in one step; a loop iteration has a few steps. Keeps a long backlog from
+   * blocking heartbeats. Bytes.
+   */
   readonly applyBytesMax: number;
   /**
-   * How far the log grows before the store is written to a snapshot and the log compacted; each time up to half more, drawn
-   * anew, so that the nodes of a cluster do not all do it at once. Entries, which bound how long a start takes.
+   * How many entries the log grows by before a snapshot and compaction; this bounds startup time. Each snapshot adds up
+   * to 50% random jitter, so that the nodes of a cluster do not all take one at once.
    */
   readonly snapshotEntries: number;
-  /** The same in bytes of payload. Where half of the last snapshot is more, that: so at most twice as much is written to snapshots as to the log. */
+  /**
+   * The same threshold in payload bytes, raised to half the last snapshot's size if that is larger. Snapshots thus
+   * write at most twice as much as the log.
+   */
   readonly snapshotSizeBytes: number;
   /**
    * Above this snapshot size, {@link snapshotEntries} grows in proportion, so that small writes do not rewrite a large
    * store every few minutes. A leader then also retains more of its log to avoid a snapshot transfer. Bytes.
    */
   readonly largeSnapshotBytes: number;
-  /** What stays in the log before a snapshot, so that a follower that was away for a moment needs none. Entries and bytes, whichever is less. */
+  /**
+   * How much of the log is retained before a snapshot, so that a briefly absent follower does not need the snapshot.
+   * Entries and bytes, whichever is less.
+   */
   readonly trailingEntries: number;
   readonly trailingBytes: number;
-  /** What one turn writes to a snapshot, so that requests hardly wait for it; a few times as much after it has applied many commands. Bytes. */
+  /**
+   * How much of a snapshot one loop iteration writes, so that requests are barely delayed. A few times as much after
+   * many commands were applied. Bytes.
+   */
   readonly snapshotSliceBytes: number;
-  /** What one message carries of a snapshot: small enough that it does not delay the heartbeats after it on a slow link. Bytes. */
+  /** The maximum size of a snapshot chunk: small enough not to delay heartbeats on a slow link. Bytes. */
   readonly chunkBytesMax: number;
-  /** Chunks of a snapshot that are on their way to one follower and not acknowledged. */
+  /** The maximum number of unacknowledged snapshot chunks per follower. */
   readonly inflightChunksMax: number;
 }
 
@@ -139,14 +166,15 @@ export const defaultReplicaLimits: ReplicaLimits = {
 };
 
 /**
- * How often a leader is heard where nothing happens: what an idle node costs is waking up. Still three times within an election timeout, so that
- * one late heartbeat ends no peace, and no less than half as often as under load. Milliseconds.
+ * The heartbeat interval of an idle group. It is longer because wakeups are the main cost of an idle node. It still
+ * fits three times into an election timeout, so that one late heartbeat causes no election, and is at most twice the
+ * normal interval. Milliseconds.
  */
 export function quietHeartbeatMsOf({ electionTimeoutMs, heartbeatMs }: ReplicaLimits): number {
   return Math.max(heartbeatMs, Math.min(2 * heartbeatMs, 0.3 * electionTimeoutMs));
 }
 
-/** Stops the process on limits that cannot work together. */
+/** Stops the process if the limits are inconsistent. */
 export function assertLimits(limits: ReplicaLimits): void {
   assert(limits.heartbeatMs > 0, "heartbeatMs must be positive");
   assert(limits.electionTimeoutMs >= 3 * limits.heartbeatMs, "electionTimeoutMs must be at least three heartbeats");

@@ -1,31 +1,31 @@
-/** The changes of the members that clients can ask for, and what each means for the core. Pure. */
+/** The membership changes that clients can request, and their translation for the core. Pure. */
 import type { Membership, MembershipRefusal, MembershipTarget, NodeId, Server } from "../raft/mod.ts";
 import type { Refusal } from "./outcomes.ts";
 
 export type MembershipRequest =
-  /** A new learner. */
+  /** Adds a learner. */
   | { readonly kind: "add"; readonly server: Server }
-  /** A learner becomes a voter, once it has caught up. */
+  /** Promotes a learner that has caught up. */
   | { readonly kind: "promote"; readonly id: NodeId }
-  /** A voter or learner leaves for good. */
+  /** Permanently removes a voter or learner. */
   | { readonly kind: "remove"; readonly id: NodeId }
   /** Replaces all voters at once. Former voters are removed, or become learners with `demote`. Other learners stay. */
   | { readonly kind: "set"; readonly voters: readonly NodeId[]; readonly demote?: boolean };
 
-/** The ends of a change. */
+/** The possible outcomes of a change. */
 export type MembershipOutcome =
-  /** In force and committed. */
+  /** The change is committed. */
   | { readonly kind: "changed"; readonly before: Membership; readonly after: Membership }
-  /** What would have been done. */
+  /** The result of a dry run. */
   | { readonly kind: "planned"; readonly before: Membership; readonly after: Membership }
   | {
       readonly kind: "refused";
       readonly reason: Exclude<MembershipRefusal, "notLeader"> | WishProblem["reason"];
-      /** The nodes that the reason is about. */
+      /** The nodes that the reason refers to. */
       readonly nodes: readonly NodeId[];
     }
   | Refusal
-  /** It was begun, and this node cannot see its end. */
+  /** The change started, but this node cannot determine its outcome. */
   | { readonly kind: "unknown"; readonly reason: "leadershipLost" | "stopping" };
 
 export interface WishProblem {
@@ -33,7 +33,7 @@ export interface WishProblem {
   readonly nodes: readonly NodeId[];
 }
 
-/** The voters and learners that `request` asks for. `servers` says where the members listen now. */
+/** The voters and learners that `request` results in. `servers` holds the members' current addresses. */
 export function targetOf(
   current: Membership,
   request: MembershipRequest,
@@ -74,10 +74,10 @@ function sharesAddress(a: Server, b: Server): boolean {
   return [a.replicate, a.service].some((address) => address === b.replicate || address === b.service);
 }
 
-/** Where the members listen: what this node was started with counts more than what the log says, for addresses change. */
+/** The members' addresses. Addresses can change, so those given at startup override those in the log. */
 export function addressBook(membership: Membership, given: readonly Server[]): readonly Server[] {
   const { voters, outgoing, learners } = membership;
-  if (voters.length === 0) return given; // it is joining, and knows nothing else
+  if (voters.length === 0) return given; // a joining node knows no other addresses
   const members = new Set([...voters, ...outgoing, ...learners]);
   const book = new Map([...membership.servers, ...given].map((server) => [server.id, server]));
   return [...book.values()].filter(({ id }) => members.has(id)).sort((a, b) => a.id - b.id);

@@ -1,4 +1,4 @@
-/** Starts changes of the configuration, and tells the clients that asked for them how they ended. */
+/** Starts membership changes and reports their outcomes to the requesting clients. */
 import {
   type Entry,
   type EntryId,
@@ -14,14 +14,14 @@ import { refuseAsNonLeader } from "./refusals.ts";
 
 export interface MembershipWish {
   readonly request: MembershipRequest;
-  /** Where the members listen now. */
+  /** The members' current addresses. */
   readonly servers: readonly Server[];
-  /** Whether only to say what would be done. */
+  /** Whether this is a dry run. */
   readonly plan: boolean;
 }
 
 interface WaitingChange {
-  /** The entry that began it. */
+  /** The change's first entry. */
   readonly id: EntryId;
   readonly before: Membership;
   readonly done: (outcome: MembershipOutcome) => void;
@@ -29,7 +29,7 @@ interface WaitingChange {
 
 export class MembershipChanges {
   private waiting: WaitingChange[] = [];
-  /** When waiting clients are told that the outcome is unknown; Infinity while this node leads. */
+  /** When waiting clients get an unknown outcome; Infinity while this node is leader. */
   deadline: Millis = Infinity;
 
   constructor(private readonly raft: Raft) {}
@@ -47,7 +47,7 @@ export class MembershipChanges {
     else this.waiting.push({ id: answer.id, before, done });
   }
 
-  /** `membership` is in force at `entry`, which was applied. */
+  /** Called when `entry` is applied. `membership` returns the configuration in effect at that entry. */
   onApplied(entry: Entry, membership: () => Membership, leader: NodeId | null): void {
     if (this.waiting.length === 0) return;
     this.end(({ id, before }) => {
@@ -59,12 +59,15 @@ export class MembershipChanges {
     });
   }
 
-  /** This node lost leadership. The next leader ends a change that has begun, so wait a little before giving up. */
+  /** This node lost leadership. The next leader completes a change in progress, so wait a little before giving up. */
   onLeadershipLost(deadline: Millis): void {
     if (this.waiting.length > 0) this.deadline = Math.min(this.deadline, deadline);
   }
 
-  /** This node leads again: a change whose entry is gone from its log may live on elsewhere, but this node will not see its end. */
+  /**
+   * This node is leader again. A change whose entry is no longer in its log may survive on another node, so its outcome
+   * is unknown.
+   */
   onLeadershipWon(inLog: (id: EntryId) => boolean): void {
     this.deadline = Infinity;
     this.end(({ id }) => (inLog(id) ? null : { kind: "unknown", reason: "leadershipLost" }));

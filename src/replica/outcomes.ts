@@ -1,19 +1,19 @@
-/** How a request to a node can end: as values, because none of these is exceptional. */
+/** The outcomes of requests to a node. They are values rather than errors, because none is exceptional. */
 import type { Index, NodeId } from "../raft/mod.ts";
 
-/** Why a node refused a request before it could take effect. */
+/** Why a node rejected a request before it could take effect. */
 export type RefusalReason =
   /** Another node leads; `leader` names it. */
   | "notLeader"
   /** No leader is known. */
   | "noLeader"
-  /** Leadership is being handed over. */
+  /** A leadership transfer is in progress. */
   | "transferring"
-  /** A limit of memory or of waiting requests is reached. */
+  /** A limit on memory or pending requests was reached. */
   | "overloaded"
   /** This node is shutting down. */
   | "stopping"
-  /** This node has left the cluster for good. */
+  /** This node was permanently removed from the cluster. */
   | "removed";
 
 export interface Refusal {
@@ -24,19 +24,19 @@ export interface Refusal {
   readonly isTooLarge?: true;
 }
 
-/** The three ends of a write (rule C2). */
+/** The three outcomes of a write (rule C2). */
 export type WriteOutcome =
   /** Committed and applied. `results` holds one encoded result for each command and is valid only during the call. */
   | { readonly kind: "applied"; readonly results: Uint8Array; readonly index: Index }
   | Refusal
-  /** It was in the log of a leader that lost leadership before it was committed there: it may or may not commit. */
+  /** The leader appended the write but lost leadership before committing it. It may or may not commit. */
   | { readonly kind: "unknown"; readonly reason: "leadershipLost" | "stopping" };
 
-/** The ends of a read. `answers` holds one encoded answer for each query and is valid only during the call. */
+/** The outcomes of a read. `answers` holds one encoded response per query and is valid only during the call. */
 export type ReadOutcome =
   { readonly kind: "answered"; readonly answers: Uint8Array; readonly appliedIndex: Index } | Refusal;
 
-/** The ends of a leader transfer. */
+/** The outcomes of a leadership transfer. */
 export type TransferOutcome =
   | { readonly kind: "transferred"; readonly leader: NodeId; readonly term: number }
   | { readonly kind: "refused"; readonly reason: "alreadyLeader" | "unknownNode" | "learner" | "transferring" }

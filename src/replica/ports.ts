@@ -1,4 +1,4 @@
-/** What a node works on: disk, network, clock and chance, real or simulated. */
+/** A node's dependencies, real or simulated: disk, network, clock and randomness. */
 import type { Logger } from "../lib/logger.ts";
 import type { Random } from "../lib/random.ts";
 import type { SnapshotStore, Storage } from "../storage/mod.ts";
@@ -12,6 +12,6 @@ export interface ReplicaPorts {
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;
-  /** The time of day, in milliseconds since 1970, for the events that this node tells of; without it they have that of the clock. */
+  /** Wall time for event timestamps, in milliseconds since 1970. Defaults to the monotonic clock. */
   readonly timeOfDay?: () => number;
 }

@@ -1,4 +1,4 @@
-/** Reads that wait: first for an index at which they are linearizable, all that arrive together, then for that index to be applied. */
+/** Pending reads. They wait in batches for a read index, and then for that index to be applied. */
 import { assert } from "../lib/assert.ts";
 import { RingQueue } from "../lib/ring_queue.ts";
 import type { QueryContinuation } from "./machine.ts";
@@ -19,27 +19,27 @@ interface ReadGroup {
 }
 
 export class ReadQueue {
-  /** Reads of this turn that trust a lease. */
+  /** This loop iteration's lease reads. */
   private leased: ReadRequest[] = [];
-  /** The others, perhaps of some turns before, too. */
+  /** The other reads, possibly including some from earlier iterations. */
   private arrived: ReadRequest[] = [];
-  /** How many of them were there in the turn before; and since when the first waits. */
+  /** The length of `arrived` in the previous iteration, and when its first read arrived. */
   private arrivedSeen = 0;
   private arrivedFrom: Millis = 0;
-  /** How many the last index was for. */
+  /** The number of reads in the last batch. */
   private askedLast = 0;
-  /** Reads whose index was asked for, by token. */
+  /** Reads whose index was requested, by token. */
   private readonly asked = new Map<number, readonly ReadRequest[]>();
-  /** Reads whose index is not applied yet, in no special order: there are few, and seldom any. */
+  /** Reads whose index is not yet applied. Unordered, because the list is short and usually empty. */
   private confirmed: ReadGroup[] = [];
   /** Long reads that continue in a later turn. */
   private readonly begun = new RingQueue<{ readonly request: ReadRequest; readonly begun: QueryContinuation }>();
   private token = 0;
-  /** All that wait, and the bytes of their queries. */
+  /** The number of pending reads, and the size of their queries. */
   private count = 0;
   private bytes = 0;
 
-  /** Whether more would only wait longer. */
+  /** Whether the queue has reached a limit. */
   isFull({ waitingReadsMax, waitingReadBytesMax }: ReplicaLimits): boolean {
     return this.count >= waitingReadsMax || this.bytes >= waitingReadBytesMax;
   }
@@ -50,9 +50,9 @@ export class ReadQueue {
   }
 
   /**
-   * Whether those that arrived should wait for the next turn, in which this is to be called again. Of many reads that come at the same
-   * time a turn finds some, and confirming each handful costs every node a message and a turn. Where the last
-   * index was for few, none waits.
+   * Whether to hold the new reads until the next loop iteration, which must call this again. A burst of reads is spread
+   * over several iterations, and confirming each small batch costs every node a message and an iteration. Reads are not
+   * held if the last batch was small.
    */
   waitsForMore(now: Millis, { readsDelayedMin, readDelayMs }: ReplicaLimits): boolean {
     const { length } = this.arrived;
@@ -63,7 +63,7 @@ export class ReadQueue {
     return true;
   }
 
-  /** Tokens under which an index is to be asked for, for all that arrived since the last call: at most one with a lease and one without. */
+  /** Batches the reads since the last call and returns a token per batch: at most one with a lease and one without. */
   takeArrived({
     leasedOnly,
   }: {
@@ -85,7 +85,7 @@ export class ReadQueue {
     return requests;
   }
 
-  /** The core decided a token: its reads can be answered at an index, or must be refused. Returns those to refuse. */
+  /** The core resolved a token: its reads either have an index or have failed. Returns the failed reads. */
   onDecided(state: ReadState): readonly ReadRequest[] {
     const requests = this.asked.get(state.token);
     assert(requests !== undefined, "a read was decided twice");
@@ -98,7 +98,7 @@ export class ReadQueue {
     return requests;
   }
 
-  /** Takes out the reads that can be answered once everything up to `appliedIndex` is applied. */
+  /** Removes and returns the reads that can be served at `appliedIndex`. */
   takeAnswerable(appliedIndex: Index): readonly ReadRequest[] {
     if (this.confirmed.length === 0) return [];
     const answerable: ReadRequest[] = [];
@@ -112,13 +112,13 @@ export class ReadQueue {
     return answerable;
   }
 
-  /** Lets a read wait until `index` is applied, without asking for a leader. */
+  /** Queues a read until `index` is applied, without contacting a leader. */
   addConfirmed(request: ReadRequest, index: Index): void {
     this.confirmed.push({ index, requests: [request] });
     this.remember(request);
   }
 
-  /** Takes in a read that is answered in part: {@link takeBegun} gives them back one by one. */
+  /** Queues a partly served read. {@link takeBegun} returns such reads one at a time. */
   addBegun(request: ReadRequest, begun: QueryContinuation): void {
     this.begun.push({ request, begun });
     this.remember(request);
@@ -131,7 +131,7 @@ export class ReadQueue {
     return first;
   }
 
-  /** Takes out the reads that wait for more than what is committed: without a leader it may never come. */
+  /** Removes and returns the reads that wait for an uncommitted index, which may never commit without a leader. */
   takeBeyond(commitIndex: Index): readonly ReadRequest[] {
     if (this.confirmed.length === 0) return [];
     const requests = this.confirmed.filter(({ index }) => index > commitIndex).flatMap((group) => group.requests);
@@ -140,7 +140,7 @@ export class ReadQueue {
     return requests;
   }
 
-  /** Refuses all that wait. */
+  /** Rejects all pending reads. */
   refuseAll(reason: RefusalReason): void {
     for (let read = this.takeBegun(); read !== null; read = this.takeBegun())
       read.request.done({ kind: "notApplied", reason, leader: null });
@@ -165,7 +165,7 @@ export class ReadQueue {
     this.bytes += request.queries.length;
   }
 
-  /** They wait no longer. */
+  /** Removes `requests` from the totals. */
   private forget(requests: readonly ReadRequest[]): void {
     this.count -= requests.length;
     for (const { queries } of requests) this.bytes -= queries.length;

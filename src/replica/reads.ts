@@ -1,4 +1,4 @@
-/** The reads of one group: finds the index at which each may be answered, and answers it once that is applied. */
+/** The reads of one group: obtains a read index for each, and serves the read once that index is applied. */
 import { ByteWriter } from "../lib/byte_writer.ts";
 import type { QueryContinuation, Machine } from "./machine.ts";
 import type { Index, Millis, Raft, ReadState } from "../raft/mod.ts";
@@ -10,13 +10,15 @@ import type { Consistency } from "./requests.ts";
 export interface ReadsPorts {
   readonly raft: Raft;
   readonly machine: Machine;
-  /** Called with the number of queries of each request that was answered. */
+  /** Called with the number of queries in each request served. */
   readonly onAnswered: (count: number) => void;
-  /** Called when there is something to do in a next turn that no request brought. */
+  /** Schedules another loop iteration, for work that no incoming request would trigger. */
   readonly wake: () => void;
 }
 
-/** After this many response bytes, further reads wait for later turns, so that they cannot delay heartbeats for long. */
+/**
+ * After this many response bytes, further reads wait for later turns, so that they cannot delay heartbeats for long.
+ */
 const turnBytesMax = 64 * 1024 * 1024;
 
 export class Reads {
@@ -41,7 +43,10 @@ export class Reads {
     else this.queue.add(request, { lease: consistency === "lease" });
   }
 
-  /** Whether all is applied that was known to be committed at the start: before, even a stale read would miss what it must have. */
+  /**
+   * Whether everything known to be committed at startup is applied. Until then, even a stale read would miss data that
+   * it must see.
+   */
   get hasReplayed(): boolean {
     return this.ports.machine.appliedIndex >= this.committedAtStart;
   }
@@ -69,14 +74,14 @@ export class Reads {
     }
   }
 
-  /** Asks the core for an index for all that arrived, unless it is worth waiting for more. */
+  /** Requests a read index for the new reads, unless it is worth waiting for more. */
   submit(now: Millis): void {
     const leasedOnly = this.queue.waitsForMore(now, this.limits);
-    if (leasedOnly) this.ports.wake(); // the next turn shows whether more have come
+    if (leasedOnly) this.ports.wake(); // check for more reads in the next loop iteration
     this.requestIndex(now, { leasedOnly });
   }
 
-  /** Asks the core for an index for all that arrived, or for those alone that trust a lease. */
+  /** Requests a read index for all new reads, or only for the lease reads. */
   requestIndex(now: Millis, which: { readonly leasedOnly: boolean }): void {
     for (const request of this.queue.takeArrived(which)) this.ports.raft.requestRead(request, now);
   }
@@ -86,7 +91,7 @@ export class Reads {
     for (const request of this.queue.onDecided(read)) request.done(refusal);
   }
 
-  /** Answers those whose index is applied. */
+  /** Serves the reads whose index is applied. */
   onApplied(): void {
     const { machine, wake } = this.ports;
     for (const request of this.queue.takeAnswerable(machine.appliedIndex)) {
@@ -98,7 +103,7 @@ export class Reads {
     }
   }
 
-  /** Takes one more step of a long read, if there is one: to be called once in each turn. */
+  /** Runs one step of a long read, if there is one. Call once per loop iteration. */
   goOn(): void {
     this.turnBytes = 0;
     const first = this.queue.takeBegun();
@@ -108,8 +113,8 @@ export class Reads {
   }
 
   /**
-   * Refuses those that wait for more than what is committed while no leader is known. They might wait for ever: a node that was removed
-   * and never told so gets no more of the log (rule R3).
+   * While no leader is known, rejects reads that wait for an uncommitted index. They could wait forever: a node that
+   * was removed without being notified receives no more entries (rule R3).
    */
   refuseLeaderless(): void {
     const { view } = this.ports.raft;

@@ -1,8 +1,8 @@
-/** What a node says when it stops because the cluster knows it by another data directory (rule P13). */
+/** The error with which a node stops if the cluster has bound it to another data directory (rule P13). */
 import { ProaError } from "../lib/errors.ts";
 import { membersOf, type NodeId, type RaftState } from "../raft/mod.ts";
 
-/** The end of a node: nothing that it could still promise would count. */
+/** The error is fatal, because none of this node's votes or acknowledgements would count. */
 export function refusedDirectory(id: NodeId, { membership }: Readonly<RaftState>): ProaError {
   const unused = 1 + Math.max(id, ...membersOf(membership), ...membership.retired);
   return new ProaError(

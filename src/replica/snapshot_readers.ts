@@ -1,4 +1,4 @@
-/** Reads out the snapshots that are being sent, one open file for each follower, for as long as it is sent to. */
+/** Reads snapshots for sending. Keeps one open file per follower for the duration of its transfer. */
 import { assert } from "../lib/assert.ts";
 import { type Progress, progressLog, type ProgressPorts } from "../lib/progress_log.ts";
 import type { ChunkOrder, EntryId, GroupId, InstallSnapshot, NodeId, RaftState } from "../raft/mod.ts";
@@ -18,14 +18,14 @@ export class SnapshotReaders {
     private readonly ports: ProgressPorts & { readonly store: SnapshotStore },
   ) {}
 
-  /** The message that `order` asks for. Throws {@link CorruptError} when the snapshot is damaged. */
+  /** Builds the message for `order`. Throws {@link CorruptError} if the snapshot is corrupt. */
   read({ message, length }: ChunkOrder): InstallSnapshot {
     const { reader, progress } = this.readerFor(message);
     progress(message.offset, message.bytes);
     assert(reader.bytes === message.bytes, "the snapshot file has another length than the one that is sent");
     const first = reader.read({ offset: message.offset, bytesMax: length });
     if (first.length === length) return { ...message, chunk: first };
-    const chunk = new Uint8Array(length); // it lies across the pieces in which the file is verified
+    const chunk = new Uint8Array(length); // the chunk spans several checksummed blocks of the file
     chunk.set(first);
     for (let done = first.length; done < length;) {
       const next = reader.read({ offset: message.offset + done, bytesMax: length - done });
@@ -35,7 +35,7 @@ export class SnapshotReaders {
     return { ...message, chunk };
   }
 
-  /** Closes all that read this snapshot. */
+  /** Closes all readers of this snapshot. */
   drop({ index, term }: EntryId): void {
     const dropped = snapshotName({ group: this.group, index, term });
     for (const [to, { name, reader }] of this.open) {
@@ -56,12 +56,12 @@ export class SnapshotReaders {
     return opened;
   }
 
-  /** The snapshots that are being read: on some systems a file that is open cannot be removed (rule S4). */
+  /** The snapshots being read. Some systems cannot delete an open file (rule S4). */
   get names(): readonly string[] {
     return [...this.open.values()].map(({ name }) => name);
   }
 
-  /** Closes what is not sent any more. */
+  /** Closes the readers of transfers that have ended. */
   tidy({ role }: Readonly<RaftState>): void {
     for (const [to, { name, reader }] of this.open) {
       const sending = role.kind === "leader" ? (role.progress.get(to)?.sending ?? null) : null;

@@ -1,6 +1,6 @@
 /**
- * The snapshots of one group: takes them of the state machine while entries go on being applied, keeps those that arrive, reads
- * out those that are sent. Does a bounded piece of work a turn, and decides nothing that the core has to.
+ * The snapshots of one group: takes them while entries continue to be applied, stores incoming ones, and reads outgoing
+ * ones. Does a bounded amount of work per loop iteration and leaves protocol decisions to the core.
  */
 import { assert } from "../lib/assert.ts";
 import { CorruptError } from "../lib/errors.ts";
@@ -34,11 +34,11 @@ interface Taking {
   readonly meta: SnapshotMeta;
   readonly writer: SnapshotWriter;
   readonly image: ImageSource;
-  /** What it holds of the log that the last one does not. */
+  /** The part of the log that it covers and the previous snapshot does not. */
   readonly covered: Stretch;
 }
 
-/** A snapshot that is being written, from the network. Until its end nothing of it counts. */
+/** A snapshot that is being received. It has no effect until it is complete. */
 interface Receiving {
   readonly meta: SnapshotMeta;
   readonly writer: SnapshotWriter;
@@ -46,12 +46,12 @@ interface Receiving {
   readonly progress: Progress;
 }
 
-/** How many times the usual trailing part stays in the log for followers that answer and lag. */
+/** For responsive followers that lag, up to this multiple of the usual trailing log is retained. */
 const trailingFactorMax = 4;
 
 /**
- * How many times as fast as the log a snapshot grows, up to so many slices in a turn. What is overwritten meanwhile stays in memory until the
- * snapshot has passed it, and in the log for the next start.
+ * A snapshot is written this many times as fast as the log grows, up to `slicesAtOnceMax` slices per loop iteration.
+ * Values overwritten meanwhile stay in memory until the snapshot has passed them, and in the log for the next startup.
  */
 const paceFactor = 4;
 const slicesAtOnceMax = 8;
@@ -67,20 +67,23 @@ export class Snapshotter {
   private trail: Trail;
   /** What was applied since the newest snapshot. */
   private sinceSnapshot: Stretch = { entries: 0, bytes: 0 };
-  /** Payload that was applied since the last slice of a snapshot was written. Bytes. */
+  /** Payload applied since the last snapshot slice was written. Bytes. */
   private appliedSinceSlice = 0;
-  /** Up to where the log reached when the node began. Until that is applied it serves no client, and should lose no time; null before it is known. */
+  /**
+   * The last log index at startup; null until known. The node serves no clients until that index is applied, so a
+   * snapshot must not slow down the replay.
+   */
   private replayEnd: Index | null = null;
   private readonly replayProgress: Progress;
-  /** The length of the newest image. */
+  /** The size of the newest snapshot. */
   private imageBytes = 0;
-  /** How many times longer the log may grow now than the limits say: from 1 to 1.5. */
+  /** The current jitter factor on the snapshot thresholds, from 1 to 1.5. */
   private slack: number;
-  /** The snapshot that took the place of a damaged one; 0 if there was none. */
+  /** The index of the snapshot that replaced a corrupt one; 0 if there was none. */
   private mendedIndex: Index = 0;
-  /** Snapshots that are whole, and that no write records yet, oldest first. */
+  /** Complete snapshots that no log write records yet, oldest first. */
   private unrecorded: readonly string[] = [];
-  /** Writes under way that record a snapshot, oldest first. */
+  /** In-flight writes that record a snapshot, oldest first. */
   private recording: { readonly seq: number; readonly name: string }[] = [];
 
   constructor(
@@ -95,8 +98,8 @@ export class Snapshotter {
   }
 
   /**
-   * Restores the state machine from the snapshot that storage recorded, and removes what a crash left of others. Returns null if
-   * there is none. Throws {@link CorruptError} when it is damaged.
+   * Restores the state machine from the snapshot recorded in storage, and deletes any others left by a crash. Returns
+   * null if there is none. Throws {@link CorruptError} if it is corrupt.
    */
   restore(recorded: EntryId): SnapshotInfo | null {
     const { store, machine } = this.ports;
@@ -141,7 +144,7 @@ export class Snapshotter {
     return this.isUrgent;
   }
 
-  /** One piece of work, if there is any. Returns whether there is more. */
+  /** Does one step of work, if there is any. Returns whether there may be more. */
   work(raft: Raft): boolean {
     this.tidy(raft);
     if (this.taking === null && (this.isDue(raft) || raft.view.snapshotIsDamaged)) this.startTaking(raft);
@@ -163,7 +166,7 @@ export class Snapshotter {
 
   private startTaking(raft: Raft): void {
     const { machine, store } = this.ports;
-    if (machine.isApplying) return; // a snapshot is of whole entries
+    if (machine.isApplying) return; // a snapshot must not include a partly applied entry
     if (!this.hasRoom()) return;
     const { log } = raft.view;
     const index = machine.appliedIndex;
@@ -184,7 +187,7 @@ export class Snapshotter {
       return;
     }
     this.taking = null;
-    writer.commit(); // and only then may anything be compacted (rule S1)
+    writer.commit(); // only now may the log be compacted (rule S1)
     this.unrecorded = [...this.unrecorded, writer.name];
     const { index, term, membership } = meta;
     const { bytes } = writer;
@@ -201,7 +204,9 @@ export class Snapshotter {
     this.ports.logger.log("info", "snapshot taken", { index, term, bytes, compacted });
   }
 
-  /** Up to where the log is needed no more: by a start from the snapshot at `index`, or by followers that lag. */
+  /**
+   * The index up to which the log is needed neither to recover from the snapshot at `index` nor by lagging followers.
+   */
   private compactTo(raft: Raft, index: Index): Index {
     const { trailingEntries, trailingBytes, largeSnapshotBytes } = this.limits;
     const trailing = this.trail.back({ entries: trailingEntries, bytes: trailingBytes });
@@ -213,13 +218,14 @@ export class Snapshotter {
   }
 
   /**
-   * What is to be sent for `order`; null if the snapshot is damaged. That costs the snapshot and not the service: what it stands
-   * for is whole in the state machine, which is written to another one at once. Throws {@link CorruptError} if that
-   * one is damaged, too, before there was a further one: then the disk can hold nothing.
+   * The message for `order`; null if the snapshot is corrupt. Service continues: the state machine is intact and is
+   * immediately written to a new snapshot. Throws {@link CorruptError} if that replacement is corrupt too, because the
+   * disk is then unusable.
    */
   read(raft: Raft, order: ChunkOrder): InstallSnapshot | null {
     const { snapshot } = order.message;
-    if (raft.view.snapshotIsDamaged && raft.view.snapshot?.index === snapshot.index) return null; // an order of the same turn
+    // An order from the same loop iteration.
+    if (raft.view.snapshotIsDamaged && raft.view.snapshot?.index === snapshot.index) return null;
     try {
       return this.readers.read(order);
     } catch (error) {
@@ -231,17 +237,17 @@ export class Snapshotter {
     }
   }
 
-  /** Keeps a chunk. Returns whether with it a snapshot was installed, and the state machine is another. */
+  /** Stores a chunk. Returns whether it completed a snapshot that replaced the state machine's state. */
   keep(raft: Raft, { snapshot, membership, bytes, offset, chunk }: InstallSnapshot): boolean {
     if (offset === 0) this.startReceiving({ group: this.group, ...snapshot, membership });
     const { receiving } = this;
-    if (receiving === null) return false; // damaged further ahead
+    if (receiving === null) return false; // an earlier chunk was corrupt
     assert(receiving.writer.bytes === offset, "a chunk of a snapshot came out of order");
     receiving.writer.append(chunk);
     receiving.progress(receiving.writer.bytes, bytes);
     const isLast = offset + chunk.length === bytes;
     if (isLast && !raft.canInstall(snapshot)) {
-      this.giveUpReceiving(); // the log came as far meanwhile
+      this.giveUpReceiving(); // the log has caught up meanwhile
       return false;
     }
     try {
@@ -264,7 +270,7 @@ export class Snapshotter {
     this.receiving = { meta, writer: store.create(meta), sink: machine.restore(meta.index), progress };
   }
 
-  /** The file first; what is recorded of it, with the new beginning of the log, is one write of the core (rule S3). */
+  /** Commits the file first. The core then records the snapshot and the new log start in one write (rule S3). */
   private install(raft: Raft, { meta, writer, sink }: Receiving, bytes: number): void {
     const { index, term, membership } = meta;
     sink.finish();
@@ -282,10 +288,10 @@ export class Snapshotter {
     if (compaction === null) return;
     const name = this.nameOf(compaction.snapshot);
     this.recording.push({ seq, name });
-    this.unrecorded = this.unrecorded.slice(this.unrecorded.indexOf(name) + 1); // those before it never will be
+    this.unrecorded = this.unrecorded.slice(this.unrecorded.indexOf(name) + 1); // earlier ones will never be recorded
   }
 
-  /** Storage confirmed every write up to `seq`: snapshots before the one that is recorded now are of no use any more. */
+  /** Storage confirmed every write up to `seq`. Deletes the snapshots older than the one now recorded. */
   onPersisted(seq: number): void {
     const [first] = this.recording;
     if (first === undefined || first.seq > seq) return;
@@ -302,7 +308,7 @@ export class Snapshotter {
     if (this.receiving !== null && (role.kind !== "follower" || role.receiving === null)) this.giveUpReceiving();
   }
 
-  /** Ends everything that is under way. */
+  /** Aborts all work in progress. */
   close(): void {
     this.giveUpTaking();
     this.giveUpReceiving();
@@ -320,7 +326,7 @@ export class Snapshotter {
     this.receiving = null;
   }
 
-  /** The state is that of the snapshot at `index`, and nothing is known of the log before. */
+  /** Resets the bookkeeping to the snapshot at `index`, with no knowledge of the earlier log. */
   private restartAfter({ index, bytes }: { readonly index: Index; readonly bytes: number }): void {
     this.imageBytes = bytes;
     this.sinceSnapshot = { entries: 0, bytes: 0 };

@@ -1,4 +1,4 @@
-/** What a node says about itself, as `GET /v1/status` answers it. Field names are a contract. */
+/** A node's status, as returned by `GET /v1/status`. Field names are part of the public API. */
 import { assert } from "../lib/assert.ts";
 import type { Machine } from "./machine.ts";
 import type { GroupId, Millis, NodeId, RaftState, Role, Server } from "../raft/mod.ts";
@@ -13,7 +13,7 @@ export interface ReplicaStatus {
   readonly cluster_id: string;
   readonly cluster: string;
   readonly node_id: NodeId;
-  /** How often this data directory was opened. */
+  /** How many times this data directory was opened. */
   readonly boot: number;
   readonly version: string;
   readonly pid: number;
@@ -27,7 +27,7 @@ export interface ReplicaStatus {
   readonly applied_index: number;
   readonly first_index: number;
   readonly last_index: number;
-  /** Where the last terms of the log begin: eight at most, none in an empty log. */
+  /** The first entries of the log's last terms: at most eight, and none for an empty log. */
   readonly terms: readonly { readonly index: number; readonly term: number }[];
   readonly snapshot_index: number;
   readonly revision: number;
@@ -37,19 +37,19 @@ export interface ReplicaStatus {
     readonly learners: readonly NodeId[];
     /** Outgoing voters that become learners at the end of the change. */
     readonly learners_next: readonly NodeId[];
-    /** Ids that have left for good. */
+    /** Permanently removed ids. */
     readonly retired: readonly NodeId[];
   };
-  /** Whether this node has left the cluster for good, as far as it knows. */
+  /** Whether this node knows that it was permanently removed. */
   readonly removed: boolean;
-  /** Which entry of the leader this node cannot take, and why: a newer proa has made it. Null if there is none. */
+  /** The leader's entry that this node cannot read because a newer proa wrote it, with the reason; otherwise null. */
   readonly unreadable: string | null;
-  /** Whether the replicate port believes everybody who reaches it from another machine: see docs/operating/transports.md. */
+  /** Whether the replicate port accepts unauthenticated peers from other hosts. See docs/operating/transports.md. */
   readonly accepts_strangers: boolean;
   readonly servers: readonly Server[];
-  /** On the leader: how far each other node has come. Empty elsewhere. */
+  /** The replication progress of each peer; empty unless this node is leader. */
   readonly peers: readonly PeerStatus[];
-  /** What this node has done since it started. */
+  /** Counters since this node started. */
   readonly load: LoadStatus;
   readonly transport: { readonly kind: string; readonly key: string | null } & Readonly<TransportCounters>;
 }
@@ -58,8 +58,8 @@ export interface LoadStatus {
   /** Queries served. */
   readonly reads: number;
   /**
-   * Entries that it committed as the leader, by the time from the proposal until a majority had them on disk: how many took up to
-   * 0.125 ms, 0.25 ms and so on, each bound twice the one before, up to 8,192 ms; and last, how many there are.
+   * A cumulative histogram of commit latency on the leader, from proposal until a majority has the entry on disk. The
+   * bounds are 0.125 ms, 0.25 ms and so on, doubling up to 8,192 ms. The last element is the total count.
    */
   readonly commits: readonly number[];
 }
@@ -73,11 +73,11 @@ export interface PeerStatus {
   /** Milliseconds of the latest heartbeat round trip; null before the first. */
   readonly rtt_ms: number | null;
   /**
-   * `reverted`: its disk lost what it had acknowledged; `refused`: it speaks from another data directory than the one that
-   * it is known by: in neither is it counted any more. `unreadable`: it runs a program that is too old for the next entry.
+   * `reverted`: the peer lost acknowledged entries. `refused`: it uses a data directory other than its bound one. In
+   * both cases it no longer counts. `unreadable`: its version is too old for the next entry.
    */
   readonly state: "probe" | "replicate" | "snapshot" | "reverted" | "refused" | "unreadable";
-  /** Whether it answered within the last election timeout. */
+  /** Whether the peer responded within the silence timeout: one election timeout, or more after delays. */
   readonly active: boolean;
 }
 

@@ -1,4 +1,4 @@
-/** How far back in the log a number of entries or bytes reaches, known roughly, from a few marks instead of every entry. */
+/** Estimates how far back in the log a number of entries or bytes reaches, from a few sampled entries. */
 import type { Entry, EntryId, Index } from "../raft/mod.ts";
 
 /** A length of log, in entries or in bytes of payload: whichever is reached first. */
@@ -7,12 +7,12 @@ export interface Stretch {
   readonly bytes: number;
 }
 
-/** Into how many marks the longest stretch is divided. */
+/** The number of samples across the longest stretch. */
 const marksMax = 64;
 
 interface Mark {
   readonly index: Index;
-  /** Payload from the beginning of the trail up to and with entry `index`. */
+  /** Payload bytes from the start of the trail through entry `index`. */
   readonly bytes: number;
 }
 
@@ -30,7 +30,7 @@ export class Trail {
     this.marks = [this.last];
   }
 
-  /** The entry that follows the last one. */
+  /** Records the next entry of the log. */
   add(entry: EntryId & Pick<Entry, "payload">): void {
     this.last = { index: entry.index, bytes: this.last.bytes + entry.payload.length };
     const marked = this.marks.at(-1);
@@ -44,7 +44,7 @@ export class Trail {
     while (!isWithin(this.marks[0], this.last, this.longest)) this.marks.shift();
   }
 
-  /** The first marked entry from which the end is no further than `stretch`; the beginning of the trail at the earliest. */
+  /** The oldest sampled entry within `stretch` of the end; never before the start of the trail. */
   back(stretch: Stretch): Index {
     return this.marks.find((mark) => isWithin(mark, this.last, stretch))?.index ?? this.last.index;
   }

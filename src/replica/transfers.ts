@@ -1,4 +1,4 @@
-/** Starts leadership transfers, and tells the clients that asked for them how they ended. */
+/** Starts leadership transfers and reports their outcomes to the requesting clients. */
 import type { Millis, NodeId, Raft, SoftState, Term } from "../raft/mod.ts";
 import type { TransferOutcome } from "./outcomes.ts";
 import { refuseAsNonLeader } from "./refusals.ts";
@@ -15,7 +15,7 @@ export class Transfers {
 
   constructor(private readonly raft: Raft) {}
 
-  /** Begins to hand leadership to `to`, or to the most caught-up voter when null. */
+  /** Starts a transfer to `to`, or to the most caught-up voter if it is null. */
   start(to: NodeId | null, now: Millis, done: (outcome: TransferOutcome) => void): void {
     const { id, term } = this.raft.view;
     const start = this.raft.transferLeader(to, now);
@@ -26,12 +26,12 @@ export class Transfers {
     else done({ kind: "refused", reason: start.reason });
   }
 
-  /** When the next one gives up. */
+  /** When the next transfer times out. */
   get deadline(): Millis {
     return this.waiting.reduce((earliest, transfer) => Math.min(earliest, transfer.deadline), Infinity);
   }
 
-  /** Ends what a new leader ended. */
+  /** Completes the pending transfers once a later term has a leader. */
   onChange(soft: SoftState): void {
     this.end((transfer) =>
       soft.leader !== null && soft.term > transfer.term
@@ -40,7 +40,7 @@ export class Transfers {
     );
   }
 
-  /** Ends what took too long. */
+  /** Fails the transfers that timed out. */
   onTime(now: Millis, leader: NodeId | null): void {
     this.end((transfer) => (now >= transfer.deadline ? { kind: "timedOut", leader } : null));
   }

@@ -1,6 +1,6 @@
 /**
- * The loop of a node. In each turn all that has arrived is taken in, time passes, requests are proposed, and what the cores say is
- * carried out: for every group that has something to do, in the order in which it came, with one write to the disk for all.
+ * A node's event loop. Each iteration ("turn") receives messages, advances time, proposes requests and processes the
+ * cores' output. It serves every group that has work, in arrival order, with one disk write for all of them.
  */
 import { DeadlineHeap } from "../lib/deadline_heap.ts";
 import { RingQueue } from "../lib/ring_queue.ts";
@@ -11,9 +11,12 @@ import type { Clock } from "./clock.ts";
 import type { HostedGroup } from "./hosted_group.ts";
 import { refusedDirectory } from "./refused_directory.ts";
 
-/** How many times one turn asks the cores what to do before it looks at the network again: a group alone so often, many together once each. */
+/**
+ * How many times a turn polls the cores before returning to the network. The groups share this budget, but each is
+ * polled at least once.
+ */
 const roundsPerTurnMax = 8;
-/** The same in bytes of committed payload: what arrives meanwhile, reads and heartbeats among it, waits until they are applied. */
+/** The same limit in committed payload bytes. Incoming messages, including reads and heartbeats, wait during apply. */
 const appliedPerTurnMax = 256 * 1024;
 
 export interface TurnPorts {
@@ -21,15 +24,15 @@ export interface TurnPorts {
   readonly storage: Storage;
   readonly transport: Transport;
   readonly clock: Clock;
-  /** The group that a message is for, which may begin with it, at the time of the turn; null where this node hosts none. */
+  /** The group that a message is for, which the message may create; null if this node does not host it. */
   readonly groupFor: (message: Message, now: Millis) => HostedGroup | null;
-  /** Called before messages are sent; returns them with what is to leave with them. */
+  /** Called before messages are sent. Returns them, plus any messages to piggyback. */
   readonly joining?: (messages: readonly Message[], now: Millis) => readonly Message[];
-  /** Called at the end of each turn, with the groups that it looked after. */
+  /** Called at the end of each turn with the groups that it processed. */
   readonly onTurned?: (groups: readonly HostedGroup[]) => void;
 }
 
-/** What a core wants done, and for which group. */
+/** A core's output and its group. */
 interface Work {
   readonly hosted: HostedGroup;
   readonly ready: Ready;
@@ -37,13 +40,13 @@ interface Work {
 
 export class Turns {
   private readonly inbox = new RingQueue<Message>();
-  /** The groups that the next turn looks after. */
+  /** The groups scheduled for the next turn. */
   private listed: HostedGroup[] = [];
   private readonly deadlines = new DeadlineHeap<HostedGroup>();
   private isScheduled = false;
   private cancelTimer: () => void = () => undefined;
   private timerDeadline: Millis = Infinity;
-  /** By how much the timer came late since the last turn. Milliseconds. */
+  /** How late the timer fired since the last turn. Milliseconds. */
   private timerLateMs = 0;
   private stopped = false;
   /** Committed payload that this turn has handed to state machines. */
@@ -51,13 +54,13 @@ export class Turns {
 
   constructor(private readonly ports: TurnPorts) {}
 
-  /** A group begins to take part. */
+  /** Adds a group to the loop. */
   add(hosted: HostedGroup): void {
     this.deadlines.add(hosted);
     this.wake(hosted);
   }
 
-  /** A group takes part no more. */
+  /** Removes a group from the loop. */
   delete(hosted: HostedGroup): void {
     this.deadlines.delete(hosted);
   }
@@ -79,7 +82,7 @@ export class Turns {
     }
   }
 
-  /** There is something to do for a group. */
+  /** Schedules a group for the next turn. */
   wake(hosted: HostedGroup): void {
     this.list(hosted);
     this.schedule();
@@ -102,7 +105,7 @@ export class Turns {
     this.ports.clock.defer(() => this.turn());
   }
 
-  /** One turn. What arrived is taken in before the time is looked at, so that lateness is not mistaken for silence (rule X2). */
+  /** Runs one turn. Handles messages before timers, so that a late loop is not mistaken for a silent peer (rule X2). */
   private turn(): void {
     this.isScheduled = false;
     if (this.stopped) return;
@@ -152,7 +155,7 @@ export class Turns {
     return listed.some(({ isGone }) => isGone) ? listed.filter(({ isGone }) => !isGone) : listed;
   }
 
-  /** No group gets a second round before all had their first. */
+  /** Polls the cores round-robin, so that no group gets a second round before all have had their first. */
   private carryOutAll(groups: readonly HostedGroup[], now: Millis): void {
     const rounds = Math.max(1, Math.floor(roundsPerTurnMax / groups.length));
     let working = groups;
@@ -163,7 +166,7 @@ export class Turns {
     if (isCutShort) for (const hosted of working) this.wake(hosted); // they may have more to do
   }
 
-  /** Asks each core once what to do and does it. Returns the groups for which there was anything. */
+  /** Polls each core once and processes its output. Returns the groups that had any. */
   private carryOut(groups: readonly HostedGroup[], now: Millis): readonly HostedGroup[] {
     const { transport, joining } = this.ports;
     const works: Work[] = [];
@@ -171,7 +174,7 @@ export class Turns {
       const ready = hosted.takeReady();
       if (ready !== null) works.push({ hosted, ready });
     }
-    // Followers write while we write: a leader's entries leave before its own disk has them (thesis §10.2.1).
+    // Followers write in parallel with the leader, which sends entries before they are on its disk (thesis §10.2.1).
     const messages = messagesOf(works);
     if (messages.length > 0) transport.send(joining?.(messages, now) ?? messages);
     for (const { hosted, ready } of works) if (ready.chunkOrders.length > 0) hosted.sendChunks(ready);
@@ -207,19 +210,22 @@ export class Turns {
     if (hosted.place !== -1) this.deadlines.move(hosted, group.deadline);
   }
 
-  /** How much later than it was asked to this node got to run: its timer came late, or is due and has not come yet. */
+  /** How late this node is running: its timer either fired late or is overdue. */
   private takeLateness(now: Millis): Millis {
     const lateMs = Math.max(this.timerLateMs, now - this.timerDeadline, 0);
     this.timerLateMs = 0;
     return lateMs;
   }
 
-  /** When the next group has something to do. */
+  /** The earliest deadline of any group. */
   private get deadline(): Millis {
     return this.deadlines.peek()?.due ?? Infinity;
   }
 
-  /** A timer that comes too early looks again: deadlines are put off with nearly every message, and a new timer each time costs more. */
+  /**
+   * A timer that fires too early re-arms itself. Nearly every message postpones a deadline, and resetting the timer
+   * each time would cost more.
+   */
   private setTimer(): void {
     const { deadline } = this;
     const { clock } = this.ports;
@@ -229,7 +235,7 @@ export class Turns {
     this.cancelTimer = clock.at(deadline, () => {
       this.timerLateMs = clock.now() - deadline;
       this.timerDeadline = Infinity;
-      // What is due is done in a turn of its own, so that the sockets are read first.
+      // Run due work in a separate turn, so that the sockets are read first.
       if (clock.now() < this.deadline) this.setTimer();
       else this.schedule();
     });

@@ -1,4 +1,7 @@
-/** The requests that wait for a proposed entry to be applied, keyed by index and term: another term at that index is another entry (rule C3). */
+/**
+ * Requests that wait for a proposed entry to be applied. Keyed by index and term, because the same index with another
+ * term is another entry (rule C3).
+ */
 import { assert } from "../lib/assert.ts";
 import { RingQueue } from "../lib/ring_queue.ts";
 import type { EntryId, Index, Millis, NodeId } from "../raft/mod.ts";
@@ -13,7 +16,7 @@ interface Waiter {
 export class Waiters {
   /** Invariant: indexes rise strictly. */
   private readonly queue = new RingQueue<Waiter>();
-  /** When requests that still wait are answered with an unknown outcome; Infinity while this node leads. */
+  /** When pending requests get an unknown outcome; Infinity while this node is leader. */
   deadline: Millis = Infinity;
 
   constructor(private readonly format: PayloadFormat) {}
@@ -30,7 +33,7 @@ export class Waiters {
     return first?.id.index === index && first.id.term === term;
   }
 
-  /** Entry `id` is applied: answers its waiters with their parts of `results`, or tells them that another entry took its place. */
+  /** Entry `id` was applied. Gives each waiter its part of `results`, or reports that its entry was replaced. */
   onApplied(id: EntryId, results: Uint8Array, leader: NodeId | null): void {
     const first = this.queue.peek();
     if (first === undefined || first.id.index > id.index) return;
@@ -50,7 +53,7 @@ export class Waiters {
     assert(offset === results.length, "commands and results differ in number");
   }
 
-  /** Everything up to `index` was applied elsewhere and came as a snapshot: what it made of our entries is not to be known here. */
+  /** A snapshot replaced everything up to `index`, so the outcome of our entries in that range is unknown. */
   onSkipped(index: Index): void {
     for (let first = this.queue.peek(); first !== undefined && first.id.index <= index; first = this.queue.peek()) {
       this.queue.shift();
@@ -58,7 +61,7 @@ export class Waiters {
     }
   }
 
-  /** Answers all that wait that their outcome cannot be known here. */
+  /** Completes all pending requests with an unknown outcome. */
   fail(reason: "leadershipLost" | "stopping"): void {
     this.deadline = Infinity;
     for (let waiter = this.queue.shift(); waiter !== undefined; waiter = this.queue.shift()) {
@@ -67,8 +70,8 @@ export class Waiters {
   }
 
   /**
-   * This node leads again. Entries of its last term that are still in its log will commit with the new one; the outcome of the
-   * others is unknown: they are gone here and may live on elsewhere.
+   * This node is leader again. Its earlier entries that are still in its log will commit in the new term. The outcome
+   * of the others is unknown, because they may survive on another node.
    */
   onLeadershipWon(inLog: (id: EntryId) => boolean): void {
     this.deadline = Infinity;

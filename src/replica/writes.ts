@@ -1,4 +1,4 @@
-/** The writes of one group: collects commands into batches, proposes them, and answers once they are applied. */
+/** The writes of one group: batches commands, proposes them, and responds once they are applied. */
 import { ByteWriter } from "../lib/byte_writer.ts";
 import type { Entry, EntryId, Index, Millis, Raft } from "../raft/mod.ts";
 import { Admission } from "./admission.ts";
@@ -31,7 +31,7 @@ export class Writes {
     this.waiters = new Waiters(ports.format);
   }
 
-  /** Queues the commands of a client, or refuses them at once where too much waits already. */
+  /** Queues a client's commands, or rejects them immediately if the queue is full. */
   admit(request: WriteRequest, done: (outcome: WriteOutcome) => void): void {
     const { admission } = this;
     const { now, metrics } = this.ports;
@@ -56,12 +56,12 @@ export class Writes {
     });
   }
 
-  /** Commands of clients that wait to be committed and applied. */
+  /** The number of client commands waiting to be committed and applied. */
   get pending(): number {
     return this.admission.waiting;
   }
 
-  /** Queues commands of the leader itself, which are never too many. */
+  /** Queues the leader's own commands, bypassing admission control. */
   add(request: WriteRequest, done: (outcome: WriteOutcome) => void): void {
     this.batcher.add(request, { count: request.count, done });
   }
@@ -74,12 +74,12 @@ export class Writes {
     if (!isFull || !this.batcher.isSmall(batchBytesMin)) this.propose();
   }
 
-  /** Proposes all that is queued, as far as the core takes it. */
+  /** Proposes queued batches until the core rejects one. */
   propose(): void {
     for (let batch = this.batcher.peek(); batch !== undefined; batch = this.batcher.peek()) {
       const proposal = this.raft.propose(batch.payload);
       if (!proposal.ok) {
-        // A transfer ends soon and a full tail drains; but only a leader can propose it.
+        // Keep the batches during a transfer or while the tail is full, as both are temporary.
         if (proposal.reason === "notLeader") this.refuseQueued();
         return;
       }
@@ -94,7 +94,7 @@ export class Writes {
     for (const part of this.batcher.takeAll()) part.done(refusal);
   }
 
-  /** Where the state machine writes the results of `entry`; null if no client waits for them. Asked once for each entry. */
+  /** The buffer for the results of `entry`; null if no client is waiting. Called once per entry. */
   resultsFor(entry: Entry): ByteWriter | null {
     this.results.reset();
     return this.waiters.expects(entry) ? this.results : null;
@@ -104,7 +104,7 @@ export class Writes {
     this.waiters.onApplied(entry, this.results.peek(), this.raft.view.leader);
   }
 
-  /** A snapshot took the place of everything up to `index`. */
+  /** A snapshot replaced everything up to `index`. */
   onSkipped(index: Index): void {
     this.waiters.onSkipped(index);
   }
@@ -113,7 +113,7 @@ export class Writes {
     this.waiters.onLeadershipWon(inLog);
   }
 
-  /** What was proposed may still be committed until `deadline`. */
+  /** Waits until `deadline` for proposed entries, which may still commit. */
   onLeadershipLost(deadline: Millis): void {
     this.waiters.onLeadershipLost(deadline);
     this.refuseQueued();
