@@ -1,12 +1,12 @@
 /**
- * The bytes of answers to queries.
+ * The encoding of query responses.
  *
  *     answer                 u32 length of what follows, u8 status, u53 revision of the store, body
  *     body for a get         key state, value; nothing if the key was not found
  *     body for a range       u8 more, u32 count, items: u16 keyLength, key, key state, u32 valueLength, value
  *     body for a history     u53 compactedRevision, u8 more, u32 count, versions: key state, u32 valueLength, value
  *     body for the settings  settings (settings_codec)
- *     body, if the revision asked for cannot be read   u53 asked, u53 compactedRevision
+ *     body, if the requested revision is unavailable   u53 asked, u53 compactedRevision
  *     key state              u53 createRevision, u53 modRevision, u53 version, u53 lease
  */
 import { ByteReader } from "../lib/byte_reader.ts";
@@ -14,38 +14,41 @@ import type { ByteWriter } from "../lib/byte_writer.ts";
 import { CorruptError, ProaError } from "../lib/errors.ts";
 import { type Settings, decodeSettings, defaultSettings, writeSettings } from "./settings_codec.ts";
 
-/** One key as the store has it. */
+/** The state of one key in the store. */
 export interface KeyState {
   readonly value: Uint8Array;
   readonly createRevision: number;
   readonly modRevision: number;
-  /** How many puts made it what it is, since it was created. */
+  /** The number of puts since the key was created. */
   readonly version: number;
-  /** The lease it hangs on; 0: none. */
+  /** The lease that the key is attached to; 0 for none. */
   readonly lease: number;
 }
 
-/** A key as a store keeps it: its value lies among others. */
+/** A key's state as the store holds it, with the value in a shared slab. */
 export interface StoredState extends Omit<KeyState, "value"> {
-  /** Where the value is: so many bytes from the offset on. */
+  /** The value is the `length` bytes of this slab at `offset`. */
   readonly slab: { readonly bytes: Uint8Array };
   readonly offset: number;
   readonly length: number;
 }
 
 export interface GetAnswer {
-  /** Of the store. */
+  /** The store's revision. */
   readonly revision: number;
-  /** Null: there is no such key. */
+  /** Null if the key does not exist. */
   readonly state: KeyState | null;
 }
 
 export interface RangeAnswer {
-  /** Of the store. */
+  /** The store's revision. */
   readonly revision: number;
-  /** Whether the limit of the query or {@link rangeAnswerBytesMax} cut the answer short: the next page starts behind the last key. */
+  /**
+   * Whether the query's limit or {@link rangeAnswerBytesMax} truncated the response. The next page starts after the
+   * last key.
+   */
   readonly more: boolean;
-  /** In the order of their keys. */
+  /** In key order. */
   readonly items: readonly RangeItem[];
 }
 
@@ -54,11 +57,11 @@ export interface RangeItem {
   readonly state: KeyState;
 }
 
-/** One version of a key; version 0: it was deleted at the mod revision. */
+/** The versions of one key. Version 0 means that the key was deleted at that mod revision. */
 export interface HistoryAnswer {
-  /** Of the store. */
+  /** The store's revision. */
   readonly revision: number;
-  /** Below it nothing can be read. */
+  /** Revisions below this one cannot be read. */
   readonly compactedRevision: number;
   /** Whether older versions were left out. */
   readonly more: boolean;
@@ -66,15 +69,15 @@ export interface HistoryAnswer {
   readonly versions: readonly KeyState[];
 }
 
-/** A revision that was asked for and cannot be read. */
+/** A requested revision that is compacted or in the future. */
 export interface UnreadableRevision {
-  /** Of the store. */
+  /** The store's revision. */
   readonly revision: number;
   readonly asked: number;
   readonly compactedRevision: number;
 }
 
-/** A range is answered in pages of at most this size, or of one item that alone is larger. */
+/** The maximum size of one page of a range. A single larger item gets its own page. */
 export const rangeAnswerBytesMax = 8 * 1024 * 1024;
 
 /** Bytes of an item of a range besides its key and value. */
@@ -85,7 +88,7 @@ const statusNotFound = 1;
 const statusCompacted = 2;
 const statusFuture = 3;
 
-/** Appends the answer to a get, at `revision` of the store. `state` is null if there is no such key. */
+/** Appends the response to a get, at store revision `revision`. `state` is null if the key does not exist. */
 export function writeGetAnswer(writer: ByteWriter, revision: number, state: StoredState | null): void {
   writer.u32(9 + (state === null ? 0 : 32 + state.length));
   writer.u8(state === null ? statusNotFound : statusOk);
@@ -95,12 +98,12 @@ export function writeGetAnswer(writer: ByteWriter, revision: number, state: Stor
   writer.copy(state.slab.bytes, state.offset, state.offset + state.length);
 }
 
-/** The bytes that an item takes in the answer to a range. */
+/** The encoded size of one item in a range response. */
 export function rangeItemBytes(item: { readonly keyLength: number; readonly valueLength: number }): number {
   return itemOverheadBytes + item.keyLength + item.valueLength;
 }
 
-/** Appends the answer to a range; values are left out if `keysOnly`. */
+/** Appends a range response, without values if `keysOnly`. */
 export function writeRangeAnswer(
   writer: ByteWriter,
   answer: RangeAnswer,
@@ -122,7 +125,7 @@ export function writeRangeAnswer(
   writer.patchU32(start, writer.length - start - 4);
 }
 
-/** The bytes that a version takes in the answer to a history. */
+/** The encoded size of one version in a history response. */
 export function historyItemBytes(valueLength: number): number {
   return 32 + 4 + valueLength;
 }
@@ -152,7 +155,7 @@ export function writeSettingsAnswer(writer: ByteWriter, answer: { revision: numb
   writer.patchU32(start, writer.length - start - 4);
 }
 
-/** Appends the answer to any query about a revision that cannot be read. */
+/** Appends the response to any query for an unavailable revision. */
 export function writeUnreadable(writer: ByteWriter, { revision, asked, compactedRevision }: UnreadableRevision): void {
   writer.u32(1 + 3 * 8);
   writer.u8(asked > revision ? statusFuture : statusCompacted);
@@ -168,7 +171,7 @@ function writeKeyState(writer: ByteWriter, state: Omit<KeyState, "value">): void
   writer.u53(state.lease);
 }
 
-/** Reads the answer to a get; the value is a view. Throws {@link CorruptError}, COMPACTED or FUTURE_REVISION. */
+/** Reads a get response; the value is a view. Throws {@link CorruptError}, COMPACTED or FUTURE_REVISION. */
 export function readGetAnswer(reader: ByteReader): GetAnswer {
   const { status, revision, body } = answerBody(reader);
   const state = status === statusNotFound ? null : { ...readStamps(body), value: body.bytes(body.remaining) };
@@ -176,7 +179,7 @@ export function readGetAnswer(reader: ByteReader): GetAnswer {
   return { revision, state };
 }
 
-/** Reads the answer to a range; keys and values are views. Throws as {@link readGetAnswer}. */
+/** Reads a range response; keys and values are views. Throws as {@link readGetAnswer}. */
 export function readRangeAnswer(reader: ByteReader): RangeAnswer {
   const { status, revision, body } = answerBody(reader);
   if (status !== statusOk) throw new CorruptError(`unknown response status ${status} for a range`);
@@ -191,7 +194,7 @@ export function readRangeAnswer(reader: ByteReader): RangeAnswer {
   return { revision, more, items };
 }
 
-/** Reads the answer to a history; values are views. Throws {@link CorruptError}. */
+/** Reads a history response; values are views. Throws {@link CorruptError}. */
 export function readHistoryAnswer(reader: ByteReader): HistoryAnswer {
   const { status, revision, body } = answerBody(reader);
   if (status !== statusOk) throw new CorruptError(`unknown response status ${status} for a history`);
@@ -204,13 +207,13 @@ export function readHistoryAnswer(reader: ByteReader): HistoryAnswer {
   return { revision, compactedRevision, more, versions };
 }
 
-/** Reads the answer to a question for the settings. Throws {@link CorruptError}. */
+/** Reads a settings response. Throws {@link CorruptError}. */
 export function readSettingsAnswer(reader: ByteReader): Settings {
   const { body } = answerBody(reader);
   return { ...defaultSettings, ...decodeSettings(body.bytes(body.remaining)) };
 }
 
-/** What every answer begins with, and the rest. Throws {@link CorruptError}, COMPACTED or FUTURE_REVISION. */
+/** Splits a response into its common header and its body. Throws {@link CorruptError}, COMPACTED or FUTURE_REVISION. */
 export function answerBody(reader: ByteReader): { status: number; revision: number; body: ByteReader } {
   const body = new ByteReader(reader.bytes(reader.u32()));
   const status = body.u8();

@@ -1,6 +1,6 @@
 /**
- * The bytes of a command that is carried out as what one user may do: where the keys that it changes are known only then, as at
- * the end of a lease. All others are checked before they are written to the log.
+ * The encoding of a command that runs with a user's permissions. Used if the affected keys are known only at apply
+ * time, as when a lease is revoked. All other commands are authorized before they are written to the log.
  *
  *     body of "as"       name of the user, command
  *     body of "within"   u16 count, rights, command: for stores that do not know the users
@@ -11,7 +11,7 @@ import { CorruptError } from "../lib/errors.ts";
 import { CommandCursor, writeBodyCommand } from "./command_codec.ts";
 import { readName, readRight, type Right, writeName, writeRight } from "./rules_codec.ts";
 
-/** Appends one command, given by its bytes, as one of `user`. */
+/** Appends an encoded command, to be run as `user`. */
 export function writeAs(writer: ByteWriter, user: string, command: Uint8Array): void {
   const body = new ByteWriter(command.length + 64);
   writeName(body, user);
@@ -19,7 +19,7 @@ export function writeAs(writer: ByteWriter, user: string, command: Uint8Array): 
   writeBodyCommand(writer, "as", body.peek());
 }
 
-/** The user, and a cursor that shows the command. Throws {@link CorruptError}. */
+/** The user, and a cursor positioned on the command. Throws {@link CorruptError}. */
 export function decodeAs(body: Uint8Array): { readonly user: string; readonly command: CommandCursor } {
   const reader = new ByteReader(body);
   const user = readName(reader);
@@ -28,7 +28,7 @@ export function decodeAs(body: Uint8Array): { readonly user: string; readonly co
   return { user, command };
 }
 
-/** Appends one command, given by its bytes, as one that may do no more than `rights`. */
+/** Appends an encoded command, restricted to the permissions in `rights`. */
 export function writeWithin(writer: ByteWriter, rights: readonly Right[], command: Uint8Array): void {
   const body = new ByteWriter(command.length + 64);
   body.u16(rights.length);
@@ -37,7 +37,7 @@ export function writeWithin(writer: ByteWriter, rights: readonly Right[], comman
   writeBodyCommand(writer, "within", body.peek());
 }
 
-/** The rights, and a cursor that shows the command. Throws {@link CorruptError}. */
+/** The permissions, and a cursor positioned on the command. Throws {@link CorruptError}. */
 export function decodeWithin(body: Uint8Array): { readonly rights: readonly Right[]; readonly command: CommandCursor } {
   const reader = new ByteReader(body);
   const rights = Array.from({ length: reader.u16() }, () => readRight(reader));

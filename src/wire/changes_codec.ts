@@ -1,10 +1,11 @@
 /**
- * The bytes of the query that watches are made of, and of its answer: the changes of a range from a revision on, in
- * portions. Whoever asks keeps the place; the node that answers keeps nothing.
+ * The encoding of the query that implements watches, and of its response: the changes to a range from a given revision
+ * on, in pages. The client tracks its position; the server keeps no state.
  *
  *     changes            u8 flags, u53 revision, u32 skip, u16 startLength, start, u16 endLength, end
  *     answer             as in answer_codec; body: u53 next revision, u32 next skip, u32 count, changes
- *     change             u8 flags (1: previous, 2: aliases), u16 keyLength, key, version, [previous version], [two aliases]
+ *     change             u8 flags (1: previous, 2: aliases), u16 keyLength, key, version, [previous version],
+ *                        [two aliases]
  *     version            u53 createRevision, u53 modRevision, u53 version, u53 lease, u32 valueLength, value
  */
 import { ByteReader } from "../lib/byte_reader.ts";
@@ -16,10 +17,10 @@ import { boundProblem, refuse } from "./limits.ts";
 import type { Refused } from "./limits.ts";
 import { readAlias, writeAlias } from "./lease_alias_codec.ts";
 
-/** Where somebody who reads changes is: all before it was read. */
+/** A reader's position in the change stream. All earlier changes have been read. */
 export interface ChangesPlace {
   readonly revision: number;
-  /** How many changes of `revision` were read already; a revision is cut where it is too large for one answer. */
+  /** How many changes of `revision` were already read. A revision too large for one response is split. */
   readonly skip: number;
 }
 
@@ -28,7 +29,7 @@ export interface ChangesQuery extends KeyRange {
   readonly from: ChangesPlace;
   /** Only puts, or only deletes; null: both. */
   readonly only: "put" | "delete" | null;
-  /** Whether each change comes with the version that it replaced. */
+  /** Whether each change includes the version that it replaced. */
   readonly previous: boolean;
   /** Adds lease aliases and allows a start at the compacted revision. Known from the feature level `etcd` on. */
   readonly extended?: boolean;
@@ -37,26 +38,26 @@ export interface ChangesQuery extends KeyRange {
 /** One key that was put or deleted. */
 export interface Change {
   readonly key: Uint8Array;
-  /** What it became; a version of 0 means that it was deleted at the mod revision. */
+  /** The new state. Version 0 means that the key was deleted at the mod revision. */
   readonly state: KeyState;
-  /** What it was before; null where it did not exist, where that is compacted, or where nobody asked. */
+  /** The previous state; null if the key did not exist, or that state is compacted or was not requested. */
   readonly previous: KeyState | null;
   /** The lease aliases of `state` and `previous`, if the query is extended and either version has one. */
   readonly aliases?: readonly [bigint, bigint];
 }
 
 export interface ChangesAnswer {
-  /** Of the store that answered. */
+  /** The revision of the responding store. */
   readonly revision: number;
-  /** Where to go on. Behind `revision`: nothing is missing. */
+  /** The position to resume from. If it is past `revision`, the reader is caught up. */
   readonly next: ChangesPlace;
-  /** In the order of their revisions. */
+  /** In revision order. */
   readonly changes: readonly Change[];
 }
 
-/** An answer ends once it holds so much, be it in the middle of a revision. Bytes. */
+/** A response ends once it reaches this size, even in the middle of a revision. Bytes. */
 export const changesAnswerBytesMax = 1024 * 1024;
-/** How many changes are looked at for one answer: what a query may cost that finds little. */
+/** The maximum number of changes scanned per response. Bounds the cost of a query with few matches. */
 export const changesScanMax = 10_000;
 
 const flagPrevious = 1;
@@ -113,7 +114,7 @@ export function changesProblem({ start, end }: KeyRange): Refused | null {
   return boundProblem("watch", "start", start.length) ?? boundProblem("watch", "end", end?.length ?? 0);
 }
 
-/** About what a change takes in an answer. Bytes. */
+/** The approximate encoded size of a change. Bytes. */
 export function changeBytes({ key, state, previous }: Change): number {
   return 40 + key.length + state.value.length + (previous === null ? 0 : 36 + previous.value.length);
 }
@@ -146,19 +147,19 @@ function writeVersion(writer: ByteWriter, { createRevision, modRevision, version
   writer.bytes(value);
 }
 
-/** What an answer says before its changes. */
+/** The header of a response. */
 export interface ChangesSummary {
   readonly revision: number;
   readonly next: ChangesPlace;
   readonly count: number;
 }
 
-/** Reads the beginning of an answer. Throws {@link CorruptError}, and COMPACTED where changes are missing. */
+/** Reads the header of a response. Throws {@link CorruptError}, or COMPACTED if changes are no longer available. */
 export function readChangesSummary(answer: Uint8Array): ChangesSummary {
   return summaryOf(answerBody(answer));
 }
 
-/** Reads an answer; keys and values are views. Throws as {@link readChangesSummary}. */
+/** Reads a response; keys and values are views. Throws as {@link readChangesSummary}. */
 export function readChangesAnswer(answer: Uint8Array): ChangesAnswer {
   const body = answerBody(answer);
   const { revision, next, count } = summaryOf(body);

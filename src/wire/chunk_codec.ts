@@ -1,6 +1,6 @@
 /**
- * The parts of an InstallSnapshot as bytes. A configuration has no bound that a head could hold, so it travels as a payload
- * in front of the chunk; both are covered by one checksum, for a chunk is believed no less carefully than an entry (rule P12).
+ * The encoding of InstallSnapshot. A configuration can exceed the size limit of a frame head, so it is sent as a
+ * payload before the chunk. One checksum covers both, because a chunk needs the same protection as an entry (rule P12).
  */
 import { crc32 } from "../lib/checksum.ts";
 import { CorruptError } from "../lib/errors.ts";
@@ -13,14 +13,14 @@ export function chunkPayloads({ membership, chunk }: InstallSnapshot): readonly 
   return [encodeMembership(membership), chunk];
 }
 
-/** The fields of the head, in their order, but for the term. */
+/** The fields of the frame head in order, without the term. */
 export function fieldsOfChunk(message: InstallSnapshot): readonly Field[] {
   const { session, snapshot, bytes, offset } = message;
   const [membership, chunk] = [encodeMembership(message.membership), message.chunk];
   return [session, snapshot.index, snapshot.term, bytes, offset, membership.length, crc32(chunk, crc32(membership))];
 }
 
-/** Reads what the two functions above say. The chunk is a view of `payloads`. Throws {@link CorruptError}. */
+/** Decodes the output of the two functions above. The chunk is a view of `payloads`. Throws {@link CorruptError}. */
 export function readChunk(
   fields: FieldReader,
   payloads: Uint8Array,

@@ -1,6 +1,6 @@
 /**
- * The bytes of commands. A client writes a command once; the service port checks it, the log stores it and apply reads
- * it, all as the same bytes. What a command does to the store is not known here.
+ * The encoding of commands. A client encodes a command once; the service port validates, the log stores and apply reads
+ * the same bytes. The effect of a command on the store is defined elsewhere.
  *
  *     payload of an entry   u8 version, commands back to back
  *     command               u8 kind, u8 flags, u32 bodyLength, body
@@ -8,7 +8,7 @@
  *     delete                [u53 ifRevision] u16 keyLength, key
  *     delete of a range     u16 startLength, start, u16 endLength, end
  *
- * The bodies of the other kinds are read by codecs of their own: settings_codec, txn_codec, once_codec, lease_codec,
+ * The bodies of the other kinds have their own codecs: settings_codec, txn_codec, once_codec, lease_codec,
  * level, rules_codec, as_codec, space_codec, records_codec.
  */
 import { assert } from "../lib/assert.ts";
@@ -24,9 +24,9 @@ export interface PutCommand {
   readonly value: Uint8Array;
   /** The mod revision that the key must have; 0: it must not exist; null: no condition. */
   readonly ifRevision: number | null;
-  /** The key hangs on this lease, and goes with it; 0 or left out: on none, whatever it hung on before. */
+  /** The lease to attach the key to; the key is deleted with it. 0 or omitted detaches the key from any lease. */
   readonly lease?: number;
-  /** Instead: on a lease of its own that is granted with it, and ends with it, for so long. Milliseconds. */
+  /** Instead of `lease`: grants a lease with this TTL for the key, which also ends with the key. Milliseconds. */
   readonly ttlMs?: number;
 }
 
@@ -36,7 +36,7 @@ export interface DeleteCommand {
   readonly ifRevision: number | null;
 }
 
-/** All keys with `start` ≤ key < `end`, in the order of their bytes. */
+/** All keys with `start` ≤ key < `end`, in byte order. */
 export interface KeyRange {
   /** Empty: from the first key. */
   readonly start: Uint8Array;
@@ -50,7 +50,7 @@ const kindDelete = 2;
 /** Kind, flags and length of the body. */
 const headerBytes = 6;
 
-/** The kinds whose bodies have codecs of their own, by number. */
+/** The kinds whose bodies have their own codecs, by number. */
 const bodyKinds = {
   3: "compact",
   4: "set",
@@ -87,18 +87,18 @@ const numberOfBodyKind: Readonly<Record<BodyKind, number>> = {
   records: 21,
 };
 
-/** Puts only: the same as `ifRevision` 0, in no bytes. */
+/** Puts only: equivalent to `ifRevision` 0, without encoding the number. */
 const flagIfAbsent = 1;
 /** The body starts with the revision; not for ranges. */
 const flagIfRevision = 2;
 /** Deletes only. */
 const flagRange = 4;
-/** Puts only: a lease stands behind the revision. */
+/** Puts only: a lease id follows the revision. */
 const flagLease = 8;
-/** Puts only: in the place of the lease stands for how long one is to be granted. */
+/** Puts only: the TTL of a new lease replaces the lease id. */
 const flagTtl = 16;
 
-/** Throws a {@link ProaError} when the key is empty or too long; the limit of values is the server's. */
+/** Throws a {@link ProaError} when the key is empty or too long. The server checks the size of the value. */
 export function writePut(writer: ByteWriter, command: PutCommand): void {
   refuse(keyProblem("put", command.key.length));
   const { key, value, ifRevision, lease = 0, ttlMs = 0 } = command;
@@ -147,7 +147,7 @@ export function writeBodyCommand(writer: ByteWriter, kind: BodyKind, body: Uint8
   endBodyCommand(writer, start);
 }
 
-/** The same for a body that is appended behind this, up to {@link endBodyCommand}, which takes what is returned. */
+/** Starts such a command. Append the body, then pass the return value to {@link endBodyCommand}. */
 export function beginBodyCommand(writer: ByteWriter, kind: BodyKind): number {
   writeHeader(writer, { kind: numberOfBodyKind[kind], flags: 0, bodyLength: 0 });
   return writer.length;
@@ -163,7 +163,7 @@ function writeHeader(writer: ByteWriter, header: { kind: number; flags: number; 
   writer.u32(header.bodyLength);
 }
 
-/** Whether each of `commands` puts or deletes one key. Looks at their heads alone, so that it costs next to nothing. */
+/** Whether every command puts or deletes a single key. Cheap, because it reads only the headers. */
 export function areOfSingleKeys(commands: Uint8Array): boolean {
   for (let at = 0; at < commands.length;) {
     if ((commands[at] ?? 0) > kindDelete || ((commands[at + 1] ?? 0) & flagRange) !== 0) return false;
@@ -173,19 +173,19 @@ export function areOfSingleKeys(commands: Uint8Array): boolean {
 }
 
 /**
- * Walks over commands and shows one at a time, without an object for each. Anything that no writer above could have
- * written is a {@link CorruptError}: unknown kinds, reserved flags, lengths that do not add up. Limits are not checked.
+ * Iterates over commands without allocating an object for each. Throws {@link CorruptError} on anything that the
+ * writers above cannot produce: unknown kinds, reserved flags or inconsistent lengths. Limits are not checked.
  */
 export class CommandCursor {
   kind: CommandKind = "put";
   /** The mod revision that the key must have; 0: it must not exist; null: no condition. */
   ifRevision: number | null = null;
-  /** Of a put: the lease that the key is to hang on; 0: none. */
+  /** For a put, the lease to attach the key to; 0 for none. */
   lease = 0;
-  /** Of a put: for how long a lease is to be granted with it; 0: none is. Milliseconds. */
+  /** For a put, the TTL of the lease to grant with it; 0 for none. Milliseconds. */
   ttlMs = 0;
 
-  /** Where the key lies in `commands`: from the first up to the second, without it. */
+  /** The key's offsets in `commands`. The end is exclusive. */
   keyStart = 0;
   keyEnd = 0;
 
@@ -198,7 +198,7 @@ export class CommandCursor {
     this.reader = new ByteReader(commands);
   }
 
-  /** Goes on to the next command; false when there is none. */
+  /** Advances to the next command. Returns false at the end. */
   next(): boolean {
     const { reader } = this;
     if (reader.remaining === 0) return false;
@@ -266,13 +266,13 @@ export class CommandCursor {
     return this.commands.subarray(this.restStart, this.restEnd);
   }
 
-  /** The same, good only until `scratch` is used again. */
+  /** Like {@link valueView}, but valid only until `scratch` is reused. */
   valueIn(scratch: Scratch): Uint8Array {
     assert(this.kind === "put", "only a put has a value");
     return scratch.bytes(this.commands, this.restStart, this.restEnd);
   }
 
-  /** The body of a command that has a codec of its own, as a view. */
+  /** The body of a command that has its own codec, as a view. */
   body(): Uint8Array {
     return this.commands.subarray(this.restStart, this.restEnd);
   }

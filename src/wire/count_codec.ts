@@ -1,7 +1,8 @@
 /**
- * The bytes of the question how many keys a range has, and of its answer. A large range is counted in parts, each of which names the next.
+ * The encoding of the query that counts the keys in a range, and of its response. A large range is counted in parts;
+ * each response gives the start of the next part.
  *
- *     count      u53 revision (0: as it is), u16 startLength, start, u16 endLength, end
+ *     count      u53 revision (0: current), u16 startLength, start, u16 endLength, end
  *     answer     as in answer_codec; body: u32 count, u8 more, the start of the next part to the end
  */
 import type { ByteReader } from "../lib/byte_reader.ts";
@@ -13,19 +14,19 @@ import { boundProblem, type Refused, refuse } from "./limits.ts";
 
 export interface CountQuery extends KeyRange {
   readonly kind: "count";
-  /** The keys as they were at this revision; null: as they are. */
+  /** The revision to read at; null for the current one. */
   readonly revision: number | null;
 }
 
 export interface CountAnswer {
-  /** Of the store. */
+  /** The store's revision. */
   readonly revision: number;
   readonly count: number;
-  /** Where to go on counting; null: nowhere. */
+  /** The key to continue counting from; null if the count is complete. */
   readonly next: Uint8Array | null;
 }
 
-/** How many keys are counted for one answer: what a node does without a look at its peers. */
+/** The maximum number of keys counted per response. Bounds the time for which a node does not serve its peers. */
 export const countedKeysMax = 200_000;
 
 const statusOk = 0;

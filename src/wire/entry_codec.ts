@@ -1,6 +1,6 @@
 /**
- * Entries of one AppendEntries as bytes: a table of fixed rows, and the payloads back to back behind it, never re-encoded.
- * Refuses a batch that no correct leader sends (rule L14), before the core sees any of it.
+ * The encoding of the entries in an AppendEntries: a table of fixed-size rows, then the unmodified payloads back to
+ * back. Rejects a batch that no correct leader would send (rule L14) before it reaches the core.
  */
 import { assert, unreachable } from "../lib/assert.ts";
 import { ByteReader } from "../lib/byte_reader.ts";
@@ -13,19 +13,22 @@ import type { Entry, EntryId, EntryKind, Term } from "../raft/mod.ts";
 /** A row of the table: term (8), kind (1), payload length (4), checksum (4). The index follows from the position. */
 export const entryRowBytes = 17;
 
-/** The entry part of a frame, checked by nobody but the checksum of the frame, which covers the table only. */
+/** The entry part of a frame. So far it is verified only by the frame checksum, which covers just the table. */
 export interface EntryBytes {
   readonly table: Uint8Array;
   readonly payloads: Uint8Array;
 }
 
-/** Between which entry and which term a batch must fit: it starts right after `previous` and holds no term above `termMax`. */
+/** The constraints on a batch: it starts right after `previous` and has no term above `termMax`. */
 export interface EntryBounds {
   readonly previous: EntryId;
   readonly termMax: Term;
 }
 
-/** Appends the rows of `entries`; their payloads must follow on the wire, in order. A batch that does not fit `bounds` is a bug. */
+/**
+ * Appends the rows of `entries`; their payloads must follow on the wire, in order. A batch that does not fit `bounds`
+ * is a bug.
+ */
 export function writeEntryTable(writer: ByteWriter, entries: readonly Entry[], bounds: EntryBounds): void {
   let { index, term } = bounds.previous;
   for (const entry of entries) {
@@ -39,17 +42,17 @@ export function writeEntryTable(writer: ByteWriter, entries: readonly Entry[], b
   }
 }
 
-/** A batch, up to the first entry that was made by a newer program and means what this one cannot know (rule X4). */
+/** A batch, cut before the first entry that only a newer version can interpret (rule X4). */
 export interface ReadEntries {
   readonly entries: readonly Entry[];
-  /** What is wrong with the next entry; null when these are all. */
+  /** Why the next entry is unreadable; null if the batch is complete. */
   readonly unreadable: string | null;
 }
 
 /**
- * Reads what {@link writeEntryTable} and the payloads say, all of both. The payloads of the result are views of
- * `bytes.payloads`. Throws {@link CorruptError} when the batch does not fit `bounds`, a payload its
- * checksum (rule P12), or a configuration is none.
+ * Decodes the whole table written by {@link writeEntryTable} and all payloads. The resulting payloads are views of
+ * `bytes.payloads`. Throws {@link CorruptError} if the batch violates `bounds`, a payload fails its checksum (rule
+ * P12), or a configuration is invalid.
  */
 export function readEntries(bytes: EntryBytes, bounds: EntryBounds): ReadEntries {
   const rows = new ByteReader(bytes.table);
@@ -65,7 +68,7 @@ export function readEntries(bytes: EntryBytes, bounds: EntryBounds): ReadEntries
     if (row.term < term || row.term > bounds.termMax) throw new CorruptError("terms of entries out of order");
     term = row.term;
     const payload = payloads.bytes(row.payloadLength);
-    if (unreadable !== null) continue; // nothing is taken that follows what is not
+    if (unreadable !== null) continue; // skip everything after an unreadable entry
     const kind = kindOfNumber(row.kind);
     if (kind === null) {
       unreadable = `an entry of kind ${row.kind}, but this proa supports only those up to ${lastKind}`;
@@ -80,7 +83,10 @@ export function readEntries(bytes: EntryBytes, bounds: EntryBounds): ReadEntries
   return { entries, unreadable };
 }
 
-/** A configuration would act at once: it is looked at before the core sees it. Returns what a newer program has made, in words. */
+/**
+ * Validates a configuration before the core sees it, because it takes effect immediately. Returns the reason if it
+ * needs a newer version, otherwise null.
+ */
 function newerMembership(payload: Uint8Array): string | null {
   try {
     decodeMembership(payload);
@@ -91,7 +97,7 @@ function newerMembership(payload: Uint8Array): string | null {
   }
 }
 
-/** The greatest number of a kind. */
+/** The highest known kind number. */
 const lastKind = 3;
 
 function numberOfKind(kind: EntryKind): number {

@@ -1,14 +1,14 @@
 /**
- * A message as bytes between nodes. The frame says for whom it is and proves that it arrived whole; it never trusts a
- * length before it is checked, and never authenticates: its checksums find faults, not forgery.
+ * The wire format of messages between nodes. A frame identifies its receiver and is checksummed. Lengths are validated
+ * before use. Frames are not authenticated: the checksums detect corruption, not forgery.
  *
  *     u32 length of all that follows
  *     u16 magic   u8 version   u8 kind   u32 group   u32 from   u32 to   16 bytes cluster id
  *     u32 head length   u32 entry count
  *     head             MessagePack array of the message's own fields
- *     entry table      one row an entry: term, kind, payload length, checksum
+ *     entry table      one row per entry: term, kind, payload length, checksum
  *     u32 crc32        over everything from the magic up to here
- *     payloads         back to back, each covered by the checksum of its entry; the parts of a snapshot by one in the head
+ *     payloads         back to back, each covered by its entry's checksum; a snapshot chunk by one in the head
  *
  * Payloads come last and are never re-encoded, so that one `Uint8Array` serves the log, the disk and every peer.
  */
@@ -22,24 +22,27 @@ import { entryRowBytes, writeEntryTable } from "./entry_codec.ts";
 import { fieldsOf, kindNumber, messageOf } from "./message_codec.ts";
 import { packFields, unpackFields } from "./msgpack.ts";
 
-/** Who reads frames: what is for another is foreign. */
+/** The identity of the receiving node. Frames addressed to any other are foreign. */
 export interface FrameReceiver {
   readonly self: NodeId;
   /** 16 bytes, see {@link clusterIdBytes}. */
   readonly clusterId: Uint8Array;
-  /** The other servers: frames of anybody else are foreign. Null for any server of the cluster, known here or not yet (rule M10). */
+  /**
+   * The accepted senders; frames from others are foreign. Null accepts any server of the cluster, even one not yet
+   * known here (rule M10).
+   */
   readonly peers: ReadonlySet<NodeId> | null;
 }
 
-/** What makes a frame foreign: the first thing in it that is not ours. `newer`: the frame is, but what it says only a newer program knows. */
+/** The first mismatch that makes a frame foreign. `newer`: the frame is for us, but needs a newer version to decode. */
 export type ForeignReason = "magic" | "version" | "cluster" | "receiver" | "sender" | "newer";
 
-/** A foreign frame is an expected outcome; a damaged one is a {@link CorruptError}. */
+/** A foreign frame is an expected outcome; a corrupt one throws {@link CorruptError}. */
 export type DecodedFrame =
   | { readonly kind: "message"; readonly message: Message }
   | { readonly kind: "foreign"; readonly reason: ForeignReason };
 
-/** What the beginning of a frame tells before the rest of it has arrived. */
+/** What a frame's header reveals before the rest has arrived. */
 export type FrameStart =
   { readonly kind: "ours"; readonly frameBytes: number } | { readonly kind: "foreign"; readonly reason: ForeignReason };
 
@@ -47,7 +50,7 @@ export type FrameStart =
 export const frameHeaderBytes = 44;
 const lengthBytes = 4;
 const checksumBytes = 4;
-/** More than the longest array of fields packs to, and so small that nothing in it can make a decoder allocate much. */
+/** Exceeds the largest packed array of fields, yet is too small to make a decoder allocate much. */
 const headBytesMax = 256;
 
 const magic = 0x7072;
@@ -75,17 +78,17 @@ export function clusterIdBytes(clusterId: string): Uint8Array {
   );
 }
 
-/** No frame of `message` has more bytes than this; cheap, so that limits are checked before anything is encoded. */
+/** An upper bound on the frame size of `message`. Cheap, so that limits can be checked before encoding. */
 export function frameBytesBound(message: Message): number {
   return payloadsOf(message).reduce((bytes, payload) => bytes + payload.length, frameStartBytesBound(message));
 }
 
-/** No start of the frame of `message`, its payloads left out, has more bytes than this. */
+/** An upper bound on the frame size of `message` without its payloads. */
 export function frameStartBytesBound(message: Message): number {
   return frameHeaderBytes + headBytesMax + entriesOf(message).length * entryRowBytes + checksumBytes;
 }
 
-/** What completes, in this order, the frame that {@link writeFrameStart} began. */
+/** The payloads that must follow the output of {@link writeFrameStart}, in order. */
 export function payloadsOf(message: Message): readonly Uint8Array[] {
   if (message.kind === "HealthReport" || message.kind === "Propose") return [message.payload];
   if (message.kind === "InstallSnapshot") return chunkPayloads(message);
@@ -130,8 +133,8 @@ export function writeFrame(writer: ByteWriter, message: Message, clusterId: Uint
 }
 
 /**
- * Judges a frame by its first {@link frameHeaderBytes}, so that nothing is allocated for one that is not ours or too long.
- * Throws {@link CorruptError} on a length that no frame of at most `frameBytesMax` can have.
+ * Validates a frame's first {@link frameHeaderBytes}, so that nothing is allocated for a foreign or oversized frame.
+ * Throws {@link CorruptError} if a length is inconsistent or the frame exceeds `frameBytesMax`.
  */
 export function readFrameStart(header: Uint8Array, receiver: FrameReceiver, frameBytesMax: number): FrameStart {
   assert(header.length >= frameHeaderBytes, "a frame is judged by its whole header");
@@ -145,8 +148,8 @@ export function readFrameStart(header: Uint8Array, receiver: FrameReceiver, fram
 }
 
 /**
- * Decodes `frame`, which must be exactly one frame. The payloads in the message are views of it: whoever passed the
- * frame gives it up, and it lives as long as the longest-kept payload. Throws {@link CorruptError}.
+ * Decodes `frame`, which must be exactly one frame. The message's payloads are views of it, so the caller gives up
+ * ownership, and the frame stays in memory as long as any payload. Throws {@link CorruptError}.
  */
 export function decodeFrame(frame: Uint8Array, receiver: FrameReceiver): DecodedFrame {
   if (frame.length < frameHeaderBytes) throw new CorruptError("a frame shorter than its header");
@@ -164,7 +167,7 @@ export function decodeFrame(frame: Uint8Array, receiver: FrameReceiver): Decoded
       u8At(frame, offsets.kind),
       { group: u32At(frame, offsets.group), from: u32At(frame, offsets.from), to: u32At(frame, offsets.to) },
       unpackFields(frame.subarray(frameHeaderBytes, table)),
-      // Most frames carry no entries, and views cost more than looking.
+      // Most frames carry no entries, and this check is cheaper than creating views.
       table === checksum && payloads === frame.length
         ? noEntries
         : { table: frame.subarray(table, checksum), payloads: frame.subarray(payloads) },

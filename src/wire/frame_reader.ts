@@ -1,4 +1,7 @@
-/** Cuts a byte stream into frames. Its memory is one frame of at most `frameBytesMax` and the newest chunk, whatever the bytes claim. */
+/**
+ * Splits a byte stream into frames. Holds at most one frame of `frameBytesMax` and the latest chunk, whatever lengths
+ * the stream declares.
+ */
 import { assert } from "../lib/assert.ts";
 import { release } from "../lib/release.ts";
 import { decodeFrame, frameHeaderBytes, readFrameStart, type DecodedFrame, type FrameReceiver } from "./frame.ts";
@@ -6,16 +9,16 @@ import { decodeFrame, frameHeaderBytes, readFrameStart, type DecodedFrame, type 
 const none = new Uint8Array(0);
 
 /**
- * Push a chunk, then call {@link next} until it returns null. After a foreign frame or a `CorruptError` nobody can tell
- * where the next frame begins: the stream is lost.
+ * Push a chunk, then call {@link next} until it returns null. After a foreign frame or a `CorruptError`, the next frame
+ * boundary is unknown and the stream is unusable.
  */
 export class FrameReader {
-  /** The newest chunk, and what is left of it. */
+  /** The latest chunk, and its unread remainder. */
   private whole: Uint8Array = none;
   private chunk: Uint8Array = none;
   /** Whether a frame was handed out as a view of the newest chunk. */
   private isViewed = false;
-  /** The header of a frame of which less than that has arrived. Invariant: empty while `frame` is not. */
+  /** A partially received frame header. Invariant: empty while `frame` is set. */
   private readonly header = new Uint8Array(frameHeaderBytes);
   private headerFilled = 0;
   /** The frame that began in an earlier chunk, in a buffer of exactly its size. */
@@ -32,10 +35,10 @@ export class FrameReader {
     return this.frame !== null || this.headerFilled > 0;
   }
 
-  /** Takes the next bytes of the stream and owns them from now on: payloads may stay views of `chunk`. */
+  /** Takes ownership of the next bytes of the stream. Payloads may remain views of `chunk`. */
   push(chunk: Uint8Array): void {
     assert(this.chunk.length === 0, "the last chunk is not used up");
-    // Sockets hand out `Buffer`s, whose slice() does not copy: a payload must be what its type says.
+    // Sockets return `Buffer`s, whose slice() does not copy. Payloads must behave as plain `Uint8Array`s.
     this.whole = new Uint8Array(chunk.buffer, chunk.byteOffset, chunk.length);
     this.chunk = this.whole;
     this.isViewed = false;
@@ -56,7 +59,7 @@ export class FrameReader {
     if (start.kind === "foreign") return start;
     if (this.chunk.length < start.frameBytes) return this.beginFrame(start.frameBytes);
     const frame = this.take(start.frameBytes);
-    // A view would keep the whole buffer of the chunk alive for as long as a payload in it: only if it is mostly this frame.
+    // A view keeps the chunk's whole buffer alive, so use one only if this frame fills most of the buffer.
     const isView = frame.length * 2 >= frame.buffer.byteLength;
     if (isView) this.isViewed = true;
     return decodeFrame(isView ? frame : new Uint8Array(frame), this.receiver);
@@ -72,7 +75,7 @@ export class FrameReader {
     return this.beginFrame(start.frameBytes);
   }
 
-  /** Moves the header that was gathered, if any, into a buffer for the whole frame. */
+  /** Moves the buffered header, if any, into a buffer for the whole frame. */
   private beginFrame(frameBytes: number): DecodedFrame | null {
     this.frame = new Uint8Array(frameBytes);
     this.frame.set(this.header.subarray(0, this.headerFilled));
@@ -91,7 +94,7 @@ export class FrameReader {
     return decodeFrame(frame, this.receiver);
   }
 
-  /** The chunk is used up: unless a frame lies in it, its memory will take in the next one. */
+  /** Releases the consumed chunk's memory for reuse, unless a frame is a view of it. */
   private forgetChunk(): void {
     assert(this.chunk.length === 0, "the chunk is not used up");
     if (!this.isViewed) release(this.whole);

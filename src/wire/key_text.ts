@@ -1,6 +1,6 @@
 /**
- * Keys as text in memory: one UTF-16 unit for each byte (latin1), so that a key of any bytes can be looked up in a Map
- * and `<` orders keys by their bytes. Never shown to anybody.
+ * Converts a key to a string with one UTF-16 unit per byte (latin1), so that any key can be looked up in a Map and `<`
+ * orders keys by their bytes. Not for display.
  */
 
 export function keyText(key: Uint8Array): string {

@@ -1,16 +1,16 @@
 /**
- * The bytes of commands about leases, and of their results. A lease is a time that keys hang on: when it is over, they are
- * gone. How the time passes is the leader's affair; here, as in all the log, there is no clock.
+ * The encoding of lease commands and their results. When a lease expires, the keys attached to it are deleted. Only the
+ * leader tracks time; nothing in the log depends on a clock.
  *
  *     body of "lease"      u8 operation, then
  *     1 grant              u53 id (0: the store chooses), u53 ttlMs
  *     2 renew              u53 id
  *     3 revoke             u53 id
- *     4 expire             u53 id, u53 renewal       by the leader alone
- *     5 checkpoint         u53 id, u53 renewal, u53 remainingMs, again and again to the end       by the leader alone
+ *     4 expire             u53 id, u53 renewal       leader only
+ *     5 checkpoint         u53 id, u53 renewal, u53 remainingMs, repeated to the end       leader only
  *     6 etcd grant         u53 id, u53 ttlMs, alias       feature level `etcd`
  *     body of the result   of a grant, a renewal, and a put with a time to live: u53 id, u53 ttlMs
- *                          where a lease is missing: u53 id
+ *                          if a lease is missing: u53 id
  */
 import { unreachable } from "../lib/assert.ts";
 import { ByteReader } from "../lib/byte_reader.ts";
@@ -21,14 +21,14 @@ import { type Refused, refuse, refused } from "./limits.ts";
 import type { CommandResult } from "./result_codec.ts";
 import { readAlias, writeAlias } from "./lease_alias_codec.ts";
 
-/** What a leader decided about a lease, and from which of its renewals it counted: after another one it is void. */
+/** The lease and the renewal that a leader's decision is based on. A later renewal voids the decision. */
 export interface LeaseMoment {
   readonly id: number;
   /** The number of its grant or latest renewal. */
   readonly renewal: number;
 }
 
-/** How much time was left to a lease. */
+/** The remaining time of a lease. */
 export interface LeaseCheckpoint extends LeaseMoment {
   readonly remainingMs: number;
 }
@@ -40,28 +40,34 @@ export interface EtcdGrant {
 }
 
 export type LeaseCommand =
-  /** Id 0: one that was never chosen before. */
+  /** With id 0, the store picks an id that it has never picked before. */
   | { readonly kind: "grant"; readonly id: number; readonly ttlMs: number; readonly etcd?: EtcdGrant }
-  /** Its time begins anew. */
+  /** Restarts the lease's TTL. */
   | { readonly kind: "renew"; readonly id: number }
-  /** Ends it, and deletes its keys in one revision. */
+  /** Ends the lease and deletes its keys in one revision. */
   | { readonly kind: "revoke"; readonly id: number }
-  /** The same, if it was not renewed since. */
+  /** Like `revoke`, unless the lease has been renewed since. */
   | ({ readonly kind: "expire" } & LeaseMoment)
-  /** Whoever leads next counts from here. */
+  /** Records the remaining times, from which the next leader counts. */
   | { readonly kind: "checkpoint"; readonly leases: readonly LeaseCheckpoint[] };
 
-/** A lease as a grant or a renewal made it. */
+/** The result of a grant or renewal. */
 export interface GrantedLease {
   readonly id: number;
   readonly ttlMs: number;
 }
 
-/** How long a lease may last. Less than a second is lost in an election; more than ten years is no lease. Milliseconds. */
+/**
+ * The bounds on a lease's TTL. A lease under a second would not survive an election, and one over ten years serves no
+ * purpose. Milliseconds.
+ */
 export const leaseTtlMsMin = 1000;
 export const leaseTtlMsMax = 10 * 365 * 24 * 3600 * 1000;
 
-/** How many leases there may be: with what each node counts, about 500 MB. Every node must agree, for it decides which grants take effect. */
+/**
+ * The maximum number of leases, about 500 MB including each node's timers. Must be equal on all nodes, because it
+ * determines which grants succeed.
+ */
 export const leasesMax = 1_000_000;
 
 const operations = { grant: 1, renew: 2, revoke: 3, expire: 4, checkpoint: 5, etcdGrant: 6 } as const;
@@ -136,18 +142,18 @@ function readMoment(reader: ByteReader): LeaseMoment {
   return { id: reader.u53(), renewal: reader.u53() };
 }
 
-/** What is wrong with a command about a lease; null if nothing. */
+/** Validates a lease command. Returns null if it is valid. */
 function leaseCommandProblem(command: LeaseCommand): Refused | null {
   return command.kind === "grant" ? ttlProblem("grant a lease", command.ttlMs) : null;
 }
 
-/** The same where a client sends it: what the leader alone decides is refused. */
+/** Validates a client's lease command, which must not be one of the leader-only operations. */
 export function leaseProblem(command: LeaseCommand): Refused | null {
   if (command.kind !== "expire" && command.kind !== "checkpoint") return leaseCommandProblem(command);
   return refused("INVALID_REQUEST", `Cannot ${command.kind} a lease: only the leader may issue this command`);
 }
 
-/** What is wrong with a time to live; null if nothing. */
+/** Validates a TTL. Returns null if it is valid. */
 export function ttlProblem(action: string, ttlMs: number): Refused | null {
   if (Number.isSafeInteger(ttlMs) && ttlMs >= leaseTtlMsMin && ttlMs <= leaseTtlMsMax) return null;
   const bounds = "from 1 second to 10 years (315360000 seconds)";
@@ -170,14 +176,17 @@ export function readGranted({ body }: CommandResult): GrantedLease {
   return granted;
 }
 
-/** The body of a result that says which lease is missing. */
+/** The body of a result that identifies a missing lease. */
 export function missingBody(id: number): Uint8Array {
   const writer = new ByteWriter(8);
   writer.u53(id);
   return writer.copied();
 }
 
-/** The error for a result that leases are to blame for, which changed nothing; null for any other. Throws {@link CorruptError}. */
+/**
+ * The error for a result that failed because of a lease and changed nothing; null for any other result. Throws {@link
+ * CorruptError}.
+ */
 export function leaseError(action: string, { status, body }: CommandResult): ProaError | null {
   switch (status) {
     case "leaseNotFound": {

@@ -1,6 +1,6 @@
 /**
- * The bytes of questions about leases, which only the leader answers, for only it knows how much time is left; and of
- * their answers.
+ * The encoding of lease queries and their responses. Only the leader serves them, because only it knows the remaining
+ * time.
  *
  *     lease                u53 id, u32 limit of keys, first key: to the end
  *     leases               u53 after grant, u32 limit
@@ -17,9 +17,9 @@ import { boundProblem, refuse } from "./limits.ts";
 export interface LeaseQuery {
   readonly kind: "lease";
   readonly id: number;
-  /** The most keys in the answer. */
+  /** The maximum number of keys in the response. */
   readonly limit: number;
-  /** Only keys from here on. */
+  /** The first key to return. */
   readonly start: Uint8Array;
 }
 
@@ -27,7 +27,7 @@ export interface LeasesQuery {
   readonly kind: "leases";
   /** Only leases that were granted after this one; 0: from the first. */
   readonly after: number;
-  /** The most leases in the answer. */
+  /** The maximum number of leases in the response. */
   readonly limit: number;
 }
 
@@ -35,36 +35,36 @@ export interface LeaseView {
   readonly id: number;
   /** As granted. */
   readonly ttlMs: number;
-  /** What is left of it by the clock of the leader; 0: it is about to end. */
+  /** The remaining time by the leader's clock; 0 if the lease is about to expire. */
   readonly remainingMs: number;
   /** The number of its grant, for the next page. */
   readonly granted: number;
   /** Whether it was granted with a put, and ends with its last key. */
   readonly bound: boolean;
-  /** How many keys hang on it. */
+  /** The number of attached keys. */
   readonly keyCount: number;
 }
 
 export interface LeaseAnswer {
-  /** Of the store. */
+  /** The store's revision. */
   readonly revision: number;
-  /** Null: there is none. */
+  /** Null if the lease does not exist. */
   readonly lease: LeaseView | null;
-  /** In the order of their bytes. */
+  /** In byte order. */
   readonly keys: readonly Uint8Array[];
   readonly more: boolean;
 }
 
 export interface LeasesAnswer {
   readonly revision: number;
-  /** How many there are. */
+  /** The total number of leases. */
   readonly count: number;
-  /** In the order of their grants. */
+  /** In grant order. */
   readonly leases: readonly LeaseView[];
   readonly more: boolean;
 }
 
-/** The most leases, or keys of one, in an answer. */
+/** The maximum number of leases, or of one lease's keys, in a response. */
 export const leasesPageMax = 10_000;
 
 const statusOk = 0;

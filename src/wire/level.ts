@@ -1,7 +1,8 @@
 /**
- * The level of a build: a number for the newest kinds of commands, payloads and images that it can read. It rises where a kind is
- * added that earlier builds cannot read. A cluster agrees on a level by a command of its own, which is written once every
- * member is known to have reached it; kinds of that level may be written from there on, and an older build can take part no more.
+ * Feature levels. A build's level identifies the newest commands, payloads and snapshot formats that it can read, and
+ * increases when a format is added that earlier builds cannot read. A cluster agrees on a level through a command that
+ * is written once every member is known to support it. From then on, formats of that level may be written, and older
+ * builds can no longer participate.
  *
  *     body of "level"   u53 level
  */
@@ -10,9 +11,9 @@ import { ByteWriter } from "../lib/byte_writer.ts";
 import { CorruptError } from "../lib/errors.ts";
 import { writeBodyCommand } from "./command_codec.ts";
 
-/** From which level on something may be written to the log. 0 is what f3a0b72 and 157292b read. */
+/** The level that each feature requires before it may be written to the log. f3a0b72 and 157292b read level 0. */
 export const levelOf = {
-  /** Users, roles, and entries that say by which of their rules they were checked. */
+  /** Users, roles, and entries stamped with the access policy revision that authorized them. */
   users: 1,
   /** The directory of spaces besides `default`. */
   spaces: 2,
@@ -36,7 +37,7 @@ export function writeLevel(writer: ByteWriter, level: number): void {
   writeBodyCommand(writer, "level", body.peek());
 }
 
-/** Throws {@link CorruptError}, too, where only a newer build has reached that level. */
+/** Also throws {@link CorruptError} if the level requires a newer build. */
 export function decodeLevel(body: Uint8Array): number {
   const reader = new ByteReader(body);
   const level = reader.u53();

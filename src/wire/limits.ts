@@ -1,16 +1,19 @@
-/** How large keys, values and the bounds of ranges may be. Checked where a request is made and where it enters; apply trusts the log. */
+/**
+ * Size limits for keys, values and range bounds. Checked when a request is built and when it is received; apply trusts
+ * the log.
+ */
 import { ProaError } from "../lib/errors.ts";
 
-/** The longest key, in bytes. Every node must agree, or what one accepts another could not serve. */
+/** The longest key, in bytes. Must be equal on all nodes, or one could accept a key that another cannot serve. */
 export const keyBytesMax = 8192;
 
-/** A bound may be one byte longer than a key: the longest key with a zero byte behind it starts the page that follows it. */
+/** A bound may be one byte longer than a key, because the next page starts at the last key plus a zero byte. */
 export const rangeBoundBytesMax = keyBytesMax + 1;
 
 export interface CommandLimits {
   /** The longest value, in bytes. */
   readonly valueBytesMax: number;
-  /** The level that the cluster has agreed on; without it 0. */
+  /** The feature level that the cluster has agreed on; default 0. */
   readonly level?: number;
   /** Whether transactions may compare ranges, which members of older builds cannot read: see `levelOf` in level.ts. */
   readonly comparesRanges?: boolean;
@@ -32,7 +35,7 @@ export const defaultCommandLimits: CommandLimits = { valueBytesMax: 1024 * 1024 
  */
 export const commandCeilings = { valueBytesMax: 7.5 * 1024 * 1024, txnOperationsMax: 0xffff } as const;
 
-/** Why a batch is refused before it can do anything; the code is that of the error which says so. */
+/** Why a batch was rejected before it had any effect, with the error code to report. */
 export interface Refused {
   readonly ok: false;
   readonly code: "TOO_LARGE" | "INVALID_REQUEST" | "UPGRADE_NEEDED";
@@ -40,30 +43,30 @@ export interface Refused {
   readonly message: string;
 }
 
-/** The check of a whole batch: how many commands or queries it holds, or why it is refused. */
+/** The result of validating a batch: its number of commands or queries, or the reason for rejection. */
 export type BatchCheck = { readonly ok: true; readonly count: number } | Refused;
 
 export function refused(code: Refused["code"], message: string): Refused {
   return { ok: false, code, message };
 }
 
-/** What is wrong with a key of `length` bytes, for `action` ("put", "get"); null if nothing. */
+/** Validates a key of `length` bytes for `action` ("put", "get"). Returns null if it is valid. */
 export function keyProblem(action: string, length: number): Refused | null {
   if (length === 0) return refused("INVALID_REQUEST", `Cannot ${action}: the key is empty`);
   return lengthProblem(`Cannot ${action}: the key`, length, { bytesMax: keyBytesMax });
 }
 
-/** What is wrong with the `bound` ("start" or "end") of a range of `length` bytes; null if nothing. Empty means unbounded. */
+/** Validates the length of a range's `bound` ("start" or "end"). Returns null if it is valid. Empty means unbounded. */
 export function boundProblem(action: string, bound: "start" | "end", length: number): Refused | null {
   return lengthProblem(`Cannot ${action}: the ${bound} of the range`, length, { bytesMax: rangeBoundBytesMax });
 }
 
-/** What is wrong with a value of `length` bytes; null if nothing. */
+/** Validates a value of `length` bytes. Returns null if it is valid. */
 export function valueProblem(action: string, length: number, limits: CommandLimits): Refused | null {
   return lengthProblem(`Cannot ${action}: the value`, length, { bytesMax: limits.valueBytesMax });
 }
 
-/** Throws what is wrong as a {@link ProaError}: for encoders, which must not write what no decoder accepts. */
+/** Throws a validation failure as a {@link ProaError}. For encoders, which must not write what decoders reject. */
 export function refuse(problem: Refused | null): void {
   if (problem !== null) throw new ProaError(problem.code, problem.message);
 }

@@ -1,10 +1,10 @@
 /**
- * Configurations as the payload of a `membership` entry, one byte string for each: equal configurations have equal bytes.
- * Refuses every configuration that no correct leader proposes, since it would act as soon as it is appended.
+ * The canonical encoding of a configuration as the payload of a `membership` entry: equal configurations have equal
+ * bytes. Rejects any configuration that no correct leader would propose, since it would take effect once appended.
  *
  *     u8 version, five lists of ids (u16 count, u32 ids): voters, outgoing, learners, learnersNext, retired;
  *     u16 count of servers, each u32 id and two texts (u16 length, UTF-8);
- *     u16 count of bindings, each u32 id and u53 number of a directory: not before version 2
+ *     u16 count of bindings, each u32 id and u53 number of a directory: since version 2
  */
 import { assert } from "../lib/assert.ts";
 import { ByteReader } from "../lib/byte_reader.ts";
@@ -12,12 +12,12 @@ import { ByteWriter } from "../lib/byte_writer.ts";
 import { CorruptError, UnknownVersionError } from "../lib/errors.ts";
 import type { Binding, Membership, MembershipCodec, NodeId, Server } from "../raft/mod.ts";
 
-/** A greater number was written by a newer program, whose configurations may mean more than we understand (rule X4). */
+/** A higher version comes from a newer build, whose configurations this build may misinterpret (rule X4). */
 const version = 2;
 
-/** The most members that a cluster can have: each costs the leader a stream, and majorities grow slow. */
+/** The maximum cluster size. Each member costs the leader a stream, and large quorums are slow. */
 export const membersMax = 64;
-/** The most ids that can have left: as many as the count on the wire can say. */
+/** The maximum number of retired ids, limited by the encoded count. */
 export const retiredMax = 0xffff;
 /** The longest `host:port`, in bytes: a DNS name of 253, brackets, and the port. */
 const addressBytesMax = 300;
@@ -25,10 +25,10 @@ const addressBytesMax = 300;
 const utf8 = new TextEncoder();
 const strictUtf8 = new TextDecoder("utf-8", { fatal: true });
 
-/** What the core is given. */
+/** The codec passed to the core. */
 export const membershipCodec: MembershipCodec = { encode: encodeMembership, decode: decodeMembership };
 
-/** The bytes of a legal configuration, in a buffer of their own. */
+/** Encodes a valid configuration into a new buffer. */
 export function encodeMembership(membership: Membership): Uint8Array {
   const problem = membershipProblem(membership);
   assert(problem === null, `cannot encode a configuration: ${problem ?? ""}`);
@@ -52,7 +52,10 @@ export function encodeMembership(membership: Membership): Uint8Array {
   return writer.take();
 }
 
-/** Reads what {@link encodeMembership} wrote, now or in an earlier version, all of it. Throws {@link CorruptError} for anything else. */
+/**
+ * Decodes a whole payload written by this or an earlier version of {@link encodeMembership}. Throws {@link
+ * CorruptError} for anything else.
+ */
 export function decodeMembership(payload: Uint8Array): Membership {
   const reader = new ByteReader(payload);
   const found = reader.u8();
@@ -60,7 +63,7 @@ export function decodeMembership(payload: Uint8Array): Membership {
     throw new UnknownVersionError(
       `a configuration of version ${found}, but this proa supports only those up to ${version}`,
     );
-  // Evaluated from top to bottom, so the lists stand in the order of `listsOf`.
+  // Properties are evaluated top to bottom, so they must be in the order of `listsOf`.
   const membership = {
     voters: readIds(reader),
     outgoing: readIds(reader),
@@ -80,7 +83,7 @@ function listsOf({ voters, outgoing, learners, learnersNext, retired }: Membersh
   return [voters, outgoing, learners, learnersNext, retired];
 }
 
-/** What makes a configuration illegal; null if nothing does. */
+/** Why a configuration is invalid; null if it is valid. */
 function membershipProblem(membership: Membership): string | null {
   const { voters, outgoing, learners, learnersNext, retired, servers, directories } = membership;
   const serverIds = servers.map((server) => server.id);
@@ -136,7 +139,9 @@ function readBindings(reader: ByteReader): readonly Binding[] {
   return Array.from({ length: countOf(reader, 12) }, () => ({ id: reader.u32(), directory: reader.u53() }));
 }
 
-/** How many elements of at least `bytesMin` follow: never more than there are bytes for, whatever the count says. */
+/**
+ * Reads the count of the following elements, of at least `bytesMin` each, and checks it against the remaining bytes.
+ */
 function countOf(reader: ByteReader, bytesMin: number): number {
   const count = reader.u16();
   if (count * bytesMin > reader.remaining) throw new CorruptError("truncated");

@@ -1,6 +1,6 @@
 /**
- * Messages as a kind number and a positional array of their own fields: what stands in which place.
- * Refuses fields that do not fit the kind; knows nothing of frames, addresses and checksums.
+ * Maps each message to a kind number and a positional array of fields. Rejects fields that do not fit the kind. Frames,
+ * addresses and frame checksums are handled elsewhere.
  */
 import { unreachable } from "../lib/assert.ts";
 import { crc32 } from "../lib/checksum.ts";
@@ -21,7 +21,7 @@ import { fieldsOfChunk, readChunk } from "./chunk_codec.ts";
 import { readEntries, type EntryBytes } from "./entry_codec.ts";
 import type { Field, FieldReader } from "./msgpack.ts";
 
-/** From whom to whom a message goes, in which group: what the header of the frame says. */
+/** A message's group, sender and receiver, from the frame header. */
 export interface Route {
   readonly group: GroupId;
   readonly from: NodeId;
@@ -51,12 +51,15 @@ const numbers: Readonly<Record<MessageKind, number>> = {
 
 const lastKind = Math.max(...Object.values(numbers));
 
-/** The number of a kind on the wire. Numbers are never given to another kind. */
+/** The number of a kind on the wire. Numbers are never reused. */
 export function kindNumber(kind: MessageKind): number {
   return numbers[kind];
 }
 
-/** The fields of `message` in their order: term and directory, then those of its kind. Route and entries travel elsewhere in the frame. */
+/**
+ * The fields of `message` in their order: term and directory, then those of its kind. Route and entries travel
+ * elsewhere in the frame.
+ */
 export function fieldsOf(message: Message): readonly Field[] {
   return [message.term, message.directory, ...ownFieldsOf(message)];
 }
@@ -103,9 +106,9 @@ function ownFieldsOf(message: Message): readonly Field[] {
 }
 
 /**
- * The message of kind number `kind` that `fields` and `entries` tell of. Payloads are views of `entries`.
- * Throws {@link CorruptError} on no kind, on fields or entries too few, too many or out of range (rule L14), and
- * {@link UnknownVersionError} on what a newer program may say (rule X4).
+ * Builds the message of kind number `kind` from `fields` and `entries`. Payloads are views of `entries`. Throws {@link
+ * CorruptError} on an invalid kind, or on missing, extra or out-of-range fields or entries (rule L14). Throws {@link
+ * UnknownVersionError} on a message that may come from a newer version (rule X4).
  */
 export function messageOf(kind: number, route: Route, fields: FieldReader, entries: EntryBytes): Message {
   if (kind > lastKind) throw new UnknownVersionError("a message type that requires a newer proa");
@@ -127,7 +130,7 @@ export function messageOf(kind: number, route: Route, fields: FieldReader, entri
 
 type Envelope = Route & { readonly term: Term; readonly directory: DirectoryNumber };
 
-/** The literals below are evaluated from top to bottom, so the fields stand in the order of {@link fieldsOf}. */
+/** The literals below are evaluated top to bottom, so their properties must be in the order of {@link fieldsOf}. */
 function readMessage(kind: number, envelope: Envelope, fields: FieldReader, entries: EntryBytes): Message {
   switch (kind) {
     case numbers.RequestPreVote:
@@ -220,7 +223,7 @@ function unpackSession(field: number): Pick<Heartbeat, "session" | "leaseMs"> {
   return { session: field % sessionRange, leaseMs: Math.floor(field / sessionRange) - 1 };
 }
 
-/** A field that stands only in groups that may rest: no build before them knows it. */
+/** This field is sent only in groups that can quiesce, because builds from before such groups do not know it. */
 function fieldsOfRest({ rests = false }: { readonly rests?: boolean }): readonly Field[] {
   return rests ? [true] : [];
 }

@@ -1,4 +1,4 @@
-/** MessagePack for one thing only: a short positional array of integers and flags. Refuses to write or read anything else. */
+/** A MessagePack codec for short positional arrays of integers and flags. Rejects everything else. */
 import { DecodeError, Decoder } from "@msgpack/msgpack";
 import { assert } from "../lib/assert.ts";
 import { ByteWriter } from "../lib/byte_writer.ts";
@@ -10,7 +10,7 @@ export type Field = number | boolean;
 /** The most fields an array may have. Small, so that no hostile nesting makes the decoder allocate much. */
 const fieldsMax = 15;
 
-/** What stands before a value; an array has its length added. */
+/** The type tags that precede values. An array's length is added to its tag. */
 const tags = { array: 0x90, false: 0xc2, true: 0xc3, u8: 0xcc, u16: 0xcd, u32: 0xce, u64: 0xcf } as const;
 
 const packed = new ByteWriter(256);
@@ -35,7 +35,7 @@ export function packFields(fields: readonly Field[]): Uint8Array {
   return packed.peek();
 }
 
-/** The library's encoder drops out of compiled code at each integer above 32 bits, and every message has one: its directory. */
+/** The library's encoder deoptimizes on every integer above 32 bits, and every message has one: its directory. */
 function packCount(count: number): void {
   assert(isCount(count), "a field out of range");
   if (count < 0x100) {
@@ -58,7 +58,7 @@ export function unpackFields(bytes: Uint8Array): FieldReader {
   return new FieldReader(decodeArray(bytes));
 }
 
-/** Hands out fields in the order in which they were packed. Every method throws {@link CorruptError} on what does not fit. */
+/** Returns fields in the order in which they were packed. Every method throws {@link CorruptError} on a mismatch. */
 export class FieldReader {
   private position = 0;
 
@@ -82,7 +82,7 @@ export class FieldReader {
     return this.position < this.fields.length;
   }
 
-  /** To be called after the last field: there must not be another. */
+  /** Call after the last field. Throws if any fields remain. */
   end(): void {
     if (this.position !== this.fields.length) throw new CorruptError("more fields than the kind has");
   }

@@ -1,6 +1,6 @@
 /**
- * The bytes of requests that take effect at most once, however often they arrive: commands under a name that stays the
- * same when they are sent again (rule C1).
+ * The encoding of requests that take effect at most once, however often they arrive. The commands carry a request id
+ * that stays the same across retries (rule C1).
  *
  *     body of "once"   u8 sessionLength (0x80: with an origin), session, u53 born, u53 seq, [origin], commands
  *     origin           u53 fingerprint, u53 owner; from feature level 4
@@ -11,13 +11,15 @@ import type { ByteWriter } from "../lib/byte_writer.ts";
 import { CorruptError, invalidRequest, ProaError } from "../lib/errors.ts";
 import { beginBodyCommand, endBodyCommand } from "./command_codec.ts";
 
-/** The name of a request. No two different requests may have the same. */
+/** Identifies a request. Different requests must have different ids. */
 export interface RequestId {
-  /** An index that some node had applied when the session began. What is older than the store remembers is refused. */
+  /**
+   * An index that some node had applied when the session began. A session older than the store's records is rejected.
+   */
   readonly born: number;
-  /** Chosen by the client so that nobody else has the same: 1 to 64 letters, digits or underscores. */
+  /** A unique name chosen by the client: 1 to 64 letters, digits or underscores. */
   readonly session: string;
-  /** Rises with each request of the session, from 1. */
+  /** Increases with each request of the session, starting at 1. */
   readonly seq: number;
 }
 
@@ -40,14 +42,14 @@ const utf8 = new TextEncoder();
 const ascii = new TextDecoder("latin1");
 const sessionPattern = /^[A-Za-z0-9_]{1,64}$/;
 
-/** Appends one command that stands for all of `commands`. */
+/** Appends one command that wraps all of `commands`. */
 export function writeOnce(writer: ByteWriter, { commands, ...id }: Once): void {
   const start = beginOnce(writer, id);
   writer.bytes(commands);
   endOnce(writer, start);
 }
 
-/** The same for commands that are appended behind this, up to {@link endOnce}, which takes what is returned. */
+/** Starts such a command. Append the commands, then pass the return value to {@link endOnce}. */
 export function beginOnce(writer: ByteWriter, { born, session, seq, origin }: Omit<Once, "commands">): number {
   const start = beginBodyCommand(writer, "once");
   const name = utf8.encode(session);
@@ -65,7 +67,7 @@ export function beginOnce(writer: ByteWriter, { born, session, seq, origin }: Om
 
 export const endOnce = endBodyCommand;
 
-/** Throws {@link CorruptError}. The commands are not looked at. */
+/** Throws {@link CorruptError}. The commands are not validated. */
 export function decodeOnce(body: Uint8Array): Once {
   const reader = new ByteReader(body);
   const first = reader.u8();
@@ -90,7 +92,7 @@ export function parseRequestId(text: string): RequestId | null {
   return Number.isSafeInteger(id.born) && Number.isSafeInteger(id.seq) && id.seq > 0 ? id : null;
 }
 
-/** The error for a request whose result has this status; null if it was done. */
+/** The error for a request whose result has this status; null if the request was executed. */
 export function onceProblem(status: string): ProaError | null {
   switch (status) {
     case "requestExpired":

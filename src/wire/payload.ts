@@ -1,4 +1,4 @@
-/** Whole batches of commands: their check where they enter, and the payload of an entry, which apply reads. */
+/** Batches of commands: their validation on receipt, and the entry payload that apply reads. */
 import { unreachable } from "../lib/assert.ts";
 import { ByteReader } from "../lib/byte_reader.ts";
 import type { ByteWriter } from "../lib/byte_writer.ts";
@@ -19,14 +19,17 @@ import { decodeRecordChanges } from "./records_codec.ts";
 
 /** The first byte of the payload of a `commands` entry. */
 export const payloadVersion = 1;
-/** The same where a stamp follows it: the revision of the rules by which its commands were checked. Needs {@link levelOf} users. */
+/**
+ * The first byte if a stamp follows: the access policy revision that authorized the commands. Requires the feature
+ * level `users` ({@link levelOf}).
+ */
 export const stampedPayloadVersion = 16;
 const stampBytes = 8;
 
-/** What stands before the commands of a payload, at most. Bytes. */
+/** The maximum size of a payload header. Bytes. */
 export const payloadHeaderBytesMax = 1 + stampBytes;
 
-/** What stands before the commands of a payload with this stamp; 0: none is written. Bytes. */
+/** The size of the payload header for this stamp. A stamp of 0 is not written. Bytes. */
 export function payloadHeaderBytes(stamp: number): number {
   return stamp === 0 ? 1 : payloadHeaderBytesMax;
 }
@@ -36,14 +39,14 @@ export function writePayloadHeader(writer: ByteWriter, stamp: number): void {
   if (stamp !== 0) writer.u53(stamp);
 }
 
-/** The revision of the rules by which the commands of a payload were checked; 0 where they were not. */
+/** The access policy revision that authorized a payload's commands; 0 if they were not checked. */
 export function payloadStamp(payload: Uint8Array): number {
   return payload[0] === stampedPayloadVersion ? new ByteReader(payload.subarray(1)).u53() : 0;
 }
 
 /**
- * Checks commands where they enter, before anything is written: format, limits, and that there is one (rule X4).
- * What passes here will be applied.
+ * Validates received commands before anything is written: format, limits, and that there is at least one (rule X4).
+ * Commands that pass will be applied.
  */
 export function validateCommands(commands: Uint8Array, limits: CommandLimits): BatchCheck {
   const cursor = new CommandCursor(commands);
@@ -127,15 +130,15 @@ function txnBodyProblem(body: Uint8Array, limits: CommandLimits): Refused | null
   return txnProblem(txn, () => null) === null ? null : levelMissing; // Older builds know only the default limit.
 }
 
-/** What is wrong with the commands of a request with an id. */
+/** Validates the commands of a request with an id. */
 function onceBatchProblem(commands: Uint8Array, limits: CommandLimits): Refused | null {
   const check = validateCommands(commands, limits);
   return check.ok ? null : check;
 }
 
 /**
- * A cursor over the commands of an entry's payload, all of which are whole: apply, which cannot go back, reads on
- * without meeting an error halfway. Throws {@link CorruptError} otherwise.
+ * A cursor over the commands of an entry's payload. Validates all of them first, because apply cannot roll back after
+ * an error halfway. Throws {@link CorruptError}.
  */
 export function payloadCursor(payload: Uint8Array): CommandCursor {
   const version = payload[0];
@@ -158,7 +161,7 @@ export function compactionIn(payload: Uint8Array): number {
   return revision;
 }
 
-/** Why a payload cannot be applied by this program, in words: a newer one has made it (rule X4). Null if it can. */
+/** Why this build cannot apply a payload that a newer build wrote (rule X4); null if it can. */
 export function payloadProblem(payload: Uint8Array): string | null {
   try {
     payloadCursor(payload);
@@ -169,7 +172,7 @@ export function payloadProblem(payload: Uint8Array): string | null {
   }
 }
 
-/** Throws {@link CorruptError} when the body of the command is not what its codec wrote. */
+/** Throws {@link CorruptError} if the command's body is malformed. */
 function checkBody(cursor: CommandCursor): void {
   switch (cursor.kind) {
     case "put":

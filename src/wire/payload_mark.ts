@@ -1,6 +1,6 @@
 /**
- * How logs below feature level 4 store the fingerprint of a request: as a trailing renewal of a lease that cannot exist.
- * From level 4 on, marks are only read; once_codec.ts has the field that replaces them.
+ * How logs below feature level 4 store a request's fingerprint: as a trailing renewal of a lease that cannot exist.
+ * From level 4 on, these marks are only read; once_codec.ts has the field that replaces them.
  */
 import { ByteReader } from "../lib/byte_reader.ts";
 import type { ByteWriter } from "../lib/byte_writer.ts";

@@ -1,5 +1,5 @@
 /**
- * The bytes of queries. How a query is answered is not known here; answer_codec has the bytes of that.
+ * The encoding of queries. Their execution is defined elsewhere, and answer_codec encodes the responses.
  *
  *     query             u8 kind, u32 bodyLength, body
  *     get               key
@@ -7,10 +7,10 @@
  *     range             u8 flags, [u53 revision] u32 limit, u16 startLength, start, u16 endLength, end
  *     history           u53 below, u32 limit, key
  *     settings          nothing
- *     lease, leases     as lease_query_codec says
- *     changes           as changes_codec says
- *     count             as count_codec says
- *     aliases           as lease_alias_codec says
+ *     lease, leases     see lease_query_codec
+ *     changes           see changes_codec
+ *     count             see count_codec
+ *     aliases           see lease_alias_codec
  */
 import { assert } from "../lib/assert.ts";
 import { ByteReader } from "../lib/byte_reader.ts";
@@ -41,15 +41,15 @@ export type Query =
 export interface GetQuery {
   readonly kind: "get";
   readonly key: Uint8Array;
-  /** The key as it was at this revision; null: as it is. */
+  /** The revision to read at; null for the current one. */
   readonly revision: number | null;
 }
 
 export interface RangeQuery extends KeyRange {
   readonly kind: "range";
-  /** The keys as they were at this revision; null: as they are. */
+  /** The revision to read at; null for the current one. */
   readonly revision: number | null;
-  /** The most items in the answer; null: as many as fit. */
+  /** The maximum number of items in the response; null for as many as fit. */
   readonly limit: number | null;
   /** Leaves the values out: they come back empty. */
   readonly keysOnly: boolean;
@@ -61,7 +61,7 @@ export interface HistoryQuery {
   readonly key: Uint8Array;
   /** Only versions of revisions below this one; null: all. */
   readonly below: number | null;
-  /** The most versions in the answer; null: as many as fit. */
+  /** The maximum number of versions in the response; null for as many as fit. */
   readonly limit: number | null;
 }
 
@@ -82,7 +82,7 @@ const kindCount = 17;
 const kindAliases = 24;
 const flagKeysOnly = 1;
 const flagRevision = 2;
-/** Before the body. */
+/** The size of the header that precedes the body. */
 export const queryHeaderBytes = 5;
 const u32Max = 0xffff_ffff;
 
@@ -94,7 +94,7 @@ export function writeGet(writer: ByteWriter, key: Uint8Array): void {
   writer.bytes(key);
 }
 
-/** As {@link writeGet}, for the key as it was at `revision`; null: as it is. */
+/** Like {@link writeGet}, but reads at `revision`; null for the current one. */
 export function writeGetAt(writer: ByteWriter, query: Omit<GetQuery, "kind">): void {
   const { key, revision } = query;
   if (revision === null) return writeGet(writer, key);
@@ -105,7 +105,7 @@ export function writeGetAt(writer: ByteWriter, query: Omit<GetQuery, "kind">): v
   writer.bytes(key);
 }
 
-/** A range to ask for; without a revision: as it is. */
+/** A range to request. The revision defaults to the current one. */
 export type RangeRequest = Omit<RangeQuery, "kind" | "revision"> & { readonly revision?: number | null };
 
 /** Throws a {@link ProaError} when a bound is too long. */
@@ -156,12 +156,12 @@ export function writeLeasesQuery(writer: ByteWriter, query: Omit<LeasesQuery, "k
   writeLeasesBody(writer, query);
 }
 
-/** Whether the query that begins at `start` asks for a key as it is. */
+/** Whether the query at `start` is a get at the current revision. */
 export function isPlainGet(queries: Uint8Array, start: number): boolean {
   return queries[start] === kindGet;
 }
 
-/** Whether the query that begins at `start` asks what only a leader knows: how much time is left. */
+/** Whether the query at `start` needs the remaining time of leases, which only the leader knows. */
 export function asksForTime(queries: Uint8Array, start: number): boolean {
   return queries[start] === kindLease || queries[start] === kindLeases;
 }
@@ -243,7 +243,10 @@ function decodeRange(reader: ByteReader): RangeQuery {
   };
 }
 
-/** Where the query ends that begins at `start`. By hand, because a reader for each query would cost as much as a get. Throws {@link CorruptError}. */
+/**
+ * The end offset of the query at `start`. Decodes the length directly, because a reader per query would cost as much as
+ * a get. Throws {@link CorruptError}.
+ */
 export function queryEnd(queries: Uint8Array, start: number): number {
   const high = (queries[start + 1] ?? 0) * 0x100_0000 + (queries[start + 2] ?? 0) * 0x1_0000;
   const bodyLength = high + (queries[start + 3] ?? 0) * 0x100 + (queries[start + 4] ?? 0);
@@ -252,7 +255,7 @@ export function queryEnd(queries: Uint8Array, start: number): number {
   return end;
 }
 
-/** What is wrong with a query; null if nothing. */
+/** Validates a query. Returns null if it is valid. */
 export function queryProblem(query: Query): Refused | null {
   switch (query.kind) {
     case "get":

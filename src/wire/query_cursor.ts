@@ -1,19 +1,19 @@
-/** Queries that lie back to back: walks over them, and checks them where they enter. */
+/** Iterates over a batch of queries, and validates a batch on receipt. */
 import { CorruptError } from "../lib/errors.ts";
 import type { BatchCheck } from "./limits.ts";
 import { keyProblem, refused } from "./limits.ts";
 import { asksForTime, decodeQuery, isPlainGet, queryEnd, queryHeaderBytes, queryProblem } from "./query_codec.ts";
 import type { Query } from "./query_codec.ts";
 
-/** Shows one query at a time; that a get is one, and its key, without an object or a view. */
+/** Iterates over queries. Identifies a get and its key without allocating an object or a view. */
 export class QueryCursor {
-  /** The query that is shown: from the first up to the second, without it. */
+  /** The offsets of the current query. The end is exclusive. */
   private start = 0;
   private end = 0;
 
   constructor(readonly queries: Uint8Array) {}
 
-  /** Goes on to the next query; false when there is none. Throws {@link CorruptError} when it is not whole. */
+  /** Advances to the next query. Returns false at the end. Throws {@link CorruptError} if the query is truncated. */
   next(): boolean {
     if (this.end === this.queries.length) return false;
     this.start = this.end;
@@ -21,7 +21,9 @@ export class QueryCursor {
     return true;
   }
 
-  /** Whether it asks for a key as it is: one of {@link keyStart} up to {@link keyEnd}, without it. */
+  /**
+   * Whether the query is a get at the current revision. Its key spans {@link keyStart} to {@link keyEnd}, exclusive.
+   */
   get isGet(): boolean {
     return isPlainGet(this.queries, this.start);
   }
@@ -34,18 +36,18 @@ export class QueryCursor {
     return this.end;
   }
 
-  /** Whether it asks what only a leader knows: how much time is left. */
+  /** Whether the query needs the remaining time of leases, which only the leader knows. */
   get asksForTime(): boolean {
     return asksForTime(this.queries, this.start);
   }
 
-  /** All that it says; its bytes are views. Throws {@link CorruptError}. Limits are not checked. */
+  /** Decodes the current query; its bytes are views. Throws {@link CorruptError}. Limits are not checked. */
   decode(): Query {
     return decodeQuery(this.queries.subarray(this.start, this.end));
   }
 }
 
-/** Checks queries where they enter: format, limits, and that there is one. */
+/** Validates received queries: format, limits, and that there is at least one. */
 export function validateQueries(queries: Uint8Array): BatchCheck {
   let count = 0;
   try {

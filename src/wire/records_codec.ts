@@ -56,7 +56,7 @@ export function decodeRecordChanges(body: Uint8Array): readonly RecordChange[] {
   return changes;
 }
 
-/** Rejects bytes that would change in length when the store encodes the text again for an image. */
+/** Rejects bytes that would change in length when the store encodes the text again for a snapshot. */
 function readText(reader: ByteReader): string {
   const bytes = readShort(reader);
   const text = new TextDecoder().decode(bytes);

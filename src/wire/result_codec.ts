@@ -1,5 +1,5 @@
 /**
- * The bytes of the results of commands.
+ * The encoding of command results.
  *
  *     result   u8 status (0x80: a body follows), u53 revision, u53 modRevision, u32 changed, [u32 length, body]
  */
@@ -30,16 +30,17 @@ export type ResultStatus = (typeof statuses)[number];
 
 export interface CommandResult {
   /**
-   * - `ok`: done, if only by finding nothing to do.
-   * - `preconditionFailed`: it changed nothing, because `ifRevision` did not hold.
-   * - `requestExpired`: a request with an id changed nothing now; nobody knows any more whether it did before.
-   * - `requestUnborn`: a request with an id changed nothing, because its session began at an index that is still to come.
-   * - `leaseNotFound`: it changed nothing, because a lease that it names does not exist; the body says which.
-   * - `leaseExists`, `tooManyLeases`: it granted no lease, because there is one with this id, or no room.
-   * - `rulesChanged`: it changed nothing, because the rules by which it was checked no longer hold: it is to be checked again.
-   * - `rulesRefused`: it did not change the rules; the body says why.
-   * - `forbidden`: it changed nothing, because its user may not write the key in the body. Empty: an unreadable key.
-   * - `spaceRefused`: it did not change the directory of spaces; the body says why.
+   * - `ok`: succeeded, possibly as a no-op.
+   * - `preconditionFailed`: nothing changed, because `ifRevision` did not match.
+   * - `requestExpired`: a request with an id changed nothing now; whether it did earlier is no longer known.
+   * - `requestUnborn`: a request with an id changed nothing, because its session began at a future index.
+   * - `leaseNotFound`: nothing changed, because the lease identified in the body does not exist.
+   * - `leaseExists`, `tooManyLeases`: no lease was granted, because the id is taken or the limit is reached.
+   * - `rulesChanged`: nothing changed, because the access policy changed after the command was authorized. It must be
+   *   authorized again.
+   * - `rulesRefused`: the access policy was not changed; the body gives the reason.
+   * - `forbidden`: nothing changed, because the user may not write the key in the body. Empty: an unreadable key.
+   * - `spaceRefused`: the directory of spaces was not changed; the body gives the reason.
    * - `receipt`: not the result of a command; the body is the origin of a request with an id.
    */
   readonly status: ResultStatus;
@@ -49,7 +50,7 @@ export interface CommandResult {
   readonly modRevision: number;
   /** How many keys were created, overwritten or deleted. */
   readonly changed: number;
-  /** What only this kind of command answers, for its own codec; a view. */
+  /** Kind-specific result data, decoded by that kind's codec. A view. */
   readonly body?: Uint8Array | undefined;
 }
 
@@ -76,14 +77,14 @@ export function readResult(reader: ByteReader): CommandResult {
   return (first & flagBody) === 0 ? result : { ...result, body: reader.bytes(reader.u32()) };
 }
 
-/** Whether results are those of commands that have to be checked again: all of them, or none. */
+/** Whether the commands behind `results` must be authorized again. This applies to all of them or to none. */
 export function areOutdated(results: Uint8Array): boolean {
   return results[0] === outdated;
 }
 
 const outdated = statuses.indexOf("rulesChanged");
 
-/** Where `count` results end that begin at `start` of `results`, which {@link writeResult} wrote. */
+/** The offset after the `count` results that begin at `start`, as written by {@link writeResult}. */
 export function resultsEnd(results: Uint8Array, start: number, count: number): number {
   let end = start;
   for (let i = 0; i < count; i++) {

@@ -1,13 +1,13 @@
 /**
- * The frames on the WebSocket `/rpc`: one request or response each, matched by a number that the client chose. The
- * body is written right behind its header and handed over as a view: it is never copied here.
+ * The frames on the WebSocket `/rpc`: one request or response each, matched by a client-chosen id. The body directly
+ * follows its header and is returned as a view, never copied.
  *
- *     request    u8 version, u8 kind (0x80: a proof follows), u8 consistency, u8 hops, u32 requestId, u32 group, u32 timeoutMs, u32 count,
- *                [u16 length, proof] commands or queries
+ *     request    u8 version, u8 kind (0x80: a proof follows), u8 consistency, u8 hops, u32 requestId, u32 group,
+ *                u32 timeoutMs, u32 count, [u16 length, proof] commands or queries
  *     response   u8 version, u8 status, u16 0, u32 requestId, u32 leader, u53 term, u53 revision, u53 appliedIndex,
  *                results or answers; unless the status is ok, the error as JSON
  *
- * The place of `requestId` never changes, whatever the version.
+ * The offset of `requestId` is the same in every version.
  */
 import { assert } from "../lib/assert.ts";
 import { ByteReader } from "../lib/byte_reader.ts";
@@ -20,11 +20,11 @@ export const rpcVersion = 1;
 
 export interface RpcRequestHeader {
   /**
-   * `watch`: one query for changes, answered once there are any, and with none when the time is up. `status`: no body; what
-   * `GET /api/status` says, as JSON, at once.
+   * `watch`: one changes query, answered as soon as there are changes, or with none on timeout. `status`: has no body,
+   * and immediately returns the JSON of `GET /api/status`.
    */
   readonly kind: "write" | "read" | "watch" | "status";
-  /** Of a read; a write is always linearizable, and the others see what the node has applied (`stale`). */
+  /** Applies to reads. A write is always linearizable, and the other kinds see the node's applied state (`stale`). */
   readonly consistency: "linearizable" | "stale" | "lease";
   /** How many nodes have forwarded it already, at most 255. */
   readonly hops: number;
@@ -33,31 +33,31 @@ export interface RpcRequestHeader {
   readonly group: number;
   /** How long the node may wait for a leader or a quorum. */
   readonly timeoutMs: number;
-  /** How many commands or queries the body claims to hold; the service port compares. */
+  /** The declared number of commands or queries in the body, which the service port verifies. */
   readonly count: number;
-  /** Of a request that a node forwards, where the cluster has users: a token that says whose it is. */
+  /** A delegation token that identifies the user of a forwarded request, if the cluster has users. */
   readonly proof?: string;
 }
 
 export interface RpcRequest extends RpcRequestHeader {
-  /** A view: commands (command_codec) of a write, queries (query_codec) of a read, nobody has checked them. */
+  /** A view of the unvalidated commands (command_codec) of a write or queries (query_codec) of a read. */
   readonly body: Uint8Array;
-  /** Whether `body` lies behind its header in a frame that whoever decoded it owns: then nobody needs the bytes before it. */
+  /** Whether `body` follows its header in a frame that the decoder's caller owns, so the preceding bytes are free. */
   readonly inFrame?: boolean;
 }
 
 /**
- * - `ok`: done; one result or answer for each command or query.
- * - `notApplied`: refused, and will never take effect.
- * - `unknown`: it may or may not have taken effect.
- * - `invalid`: the request broke a rule, and had no effect.
+ * - `ok`: succeeded, with one result or response per command or query.
+ * - `notApplied`: rejected, and will never take effect.
+ * - `unknown`: may or may not have taken effect.
+ * - `invalid`: the request was invalid and had no effect.
  */
 export type RpcStatus = "ok" | "notApplied" | "unknown" | "invalid";
 
 export interface RpcResponseHeader {
   readonly status: RpcStatus;
   readonly requestId: number;
-  /** The leader that the answering node knows; null: none. */
+  /** The leader known to the responding node, or null. */
   readonly leader: number | null;
   readonly term: number;
   readonly revision: number;
@@ -72,11 +72,11 @@ export interface RpcResponse extends RpcResponseHeader {
 const flagProof = 0x80;
 const utf8 = new TextEncoder();
 const kinds = ["", "write", "read", "watch", "status"] as const;
-/** Their places are their numbers on the wire. */
+/** The array positions are the numbers on the wire. */
 const consistencies = ["linearizable", "stale", "lease"] as const;
 const statuses = ["ok", "notApplied", "unknown", "invalid"] as const;
 
-/** Appends the header of a request; the caller writes the body behind it, and nothing else. */
+/** Appends a request header. The caller then appends the body and nothing else. */
 export function writeRequestHeader(
   writer: ByteWriter,
   requestId: number,
@@ -99,7 +99,7 @@ export function writeRequestHeader(
   writer.bytes(bytes);
 }
 
-/** Throws {@link CorruptError}; what {@link requestIdOf} reads may then tell whom to answer. */
+/** Throws {@link CorruptError}. {@link requestIdOf} may then still recover the id to respond to. */
 export function decodeRequest(frame: Uint8Array): RpcRequest {
   const reader = new ByteReader(frame);
   readVersion(reader);
@@ -128,7 +128,7 @@ export function requestIdOf(frame: Uint8Array): number | null {
   return reader.u32();
 }
 
-/** Appends the header of a response; the caller writes the body behind it, and nothing else. */
+/** Appends a response header. The caller then appends the body and nothing else. */
 export function writeResponseHeader(writer: ByteWriter, header: RpcResponseHeader): void {
   writer.u8(rpcVersion);
   writer.u8(statuses.indexOf(header.status));
@@ -164,8 +164,8 @@ export function decodeResponse(frame: Uint8Array): RpcResponse {
 }
 
 /**
- * The error in the body of a response, or of an HTTP answer: `{"error":{…}}`. A code that this version does not know
- * becomes INTERNAL and keeps its message. Throws {@link CorruptError} for anything else.
+ * Decodes the error in an RPC or HTTP response body: `{"error":{…}}`. A code that this version does not know becomes
+ * INTERNAL and keeps its message. Throws {@link CorruptError} for anything else.
  */
 export function decodeError(body: Uint8Array): ProaError {
   const error = field(parseJson(body), "error");
@@ -207,7 +207,7 @@ function isErrorCode(code: string): code is ErrorCode {
   return Object.hasOwn(exitOfCode, code);
 }
 
-/** Whoever does not say whether it took effect leaves it open. */
+/** If the error does not specify whether the request took effect, the outcome is unknown. */
 function appliedOf(value: unknown): Applied {
   return value === "no" || value === "yes" ? value : "unknown";
 }

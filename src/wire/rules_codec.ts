@@ -1,49 +1,49 @@
 /**
- * The bytes of changes to the rules of a cluster: its users, its roles, and whether they are enforced. A password comes here as
- * its digest alone. What a change does is not known here.
+ * The encoding of changes to a cluster's access policy ("rules"): its users, its roles, and whether they are enforced.
+ * Passwords appear only as digests. The effect of a change is defined elsewhere.
  *
- *     body of "rules"      changes back to back: all of them take effect, or none
+ *     body of "rules"      changes back to back, applied atomically
  *     change               u8 operation, name, other name, u16 length, secret, [right]
  *     name                 u16 length, UTF-8
- *     right                u8 access (1: read, 2: write, 3: both), name of the space, u16 length, start, u16 length, end
- *     body of the result   where nothing was changed: the reason and what it is about, two names
+ *     right                u8 access (1: read, 2: write, 3: both), space name, u16 length, start, u16 length, end
+ *     body of the result   if nothing changed: the reason and its subject, as two names
  */
 import { ByteReader } from "../lib/byte_reader.ts";
 import { ByteWriter } from "../lib/byte_writer.ts";
 import { CorruptError } from "../lib/errors.ts";
 import { type KeyRange, writeBodyCommand } from "./command_codec.ts";
 
-/** What may be done with the keys of a range. */
+/** The type of access to the keys of a range. */
 export type Access = "read" | "write" | "readwrite";
 
-/** A part of what a role allows: access to the keys of one range in one space. */
+/** One permission of a role: access to one key range in one space. */
 export interface Right extends KeyRange {
   readonly space: string;
   readonly access: Access;
 }
 
-/** The space that all keys are in, until there are more. */
+/** The space that holds all keys until other spaces are created. */
 export const defaultSpace = "default";
 
 export type RulesChange = UserChange | RoleChange | EnforcementChange;
 
 export type EnforcementChange =
-  /** From here on every request needs a user. `secret` signs their tokens. */
+  /** Requires a user for every later request. `secret` signs the users' tokens. */
   { readonly kind: "enable"; readonly secret: Uint8Array } | { readonly kind: "disable" };
 
 export type UserChange =
-  /** `secret` is the digest of the password; empty: the user has none, and comes with a certificate. */
+  /** `secret` is the password digest. It is empty for a user that authenticates only by certificate. */
   | { readonly kind: "addUser"; readonly name: string; readonly secret: Uint8Array }
   | { readonly kind: "setPassword"; readonly name: string; readonly secret: Uint8Array }
   | { readonly kind: "deleteUser"; readonly name: string }
-  /** Gives a role to a user, or takes it. */
+  /** Grants a role to a user, or revokes it. */
   | { readonly kind: "giveRole"; readonly name: string; readonly role: string }
   | { readonly kind: "takeRole"; readonly name: string; readonly role: string };
 
 export type RoleChange =
   | { readonly kind: "addRole"; readonly name: string }
   | { readonly kind: "deleteRole"; readonly name: string }
-  /** Lets a role do something, in the place of what it may do with exactly these keys; or takes that from it. */
+  /** Grants a permission to a role, replacing any for exactly the same range, or revokes it. */
   | { readonly kind: "allow"; readonly name: string; readonly right: Right }
   | { readonly kind: "forbid"; readonly name: string; readonly right: Right };
 
@@ -66,7 +66,7 @@ const noBytes = new Uint8Array(0);
 const utf8 = new TextEncoder();
 const text = new TextDecoder();
 
-/** Appends one command that makes all of `changes`, or none. */
+/** Appends one command that applies all of `changes` atomically. */
 export function writeRules(writer: ByteWriter, changes: readonly RulesChange[]): void {
   const body = new ByteWriter();
   for (const change of changes) writeChangeOfRules(body, change);
@@ -150,12 +150,12 @@ export function writeShort(writer: ByteWriter, bytes: Uint8Array): void {
   writer.bytes(bytes);
 }
 
-/** What {@link writeShort} wrote: bytes of their own, which may be kept. */
+/** Reads what {@link writeShort} wrote. Returns a copy, which may be retained. */
 export function readShort(reader: ByteReader): Uint8Array {
   return reader.bytes(reader.u16()).slice();
 }
 
-/** Why rules were not changed, and whom or what that is about. */
+/** Why an access policy change was rejected, and the name that the reason refers to. */
 export interface RulesProblem {
   readonly reason:
     | "userExists"
@@ -165,9 +165,9 @@ export interface RulesProblem {
     | "hasRole"
     | "lacksRole"
     | "noRight"
-    /** Nobody could change the rules any more. */
+    /** No user would be left who can change the access policy. */
     | "lastRoot"
-    /** The role root may do everything, always. */
+    /** The root role always has all permissions. */
     | "rootRole"
     | "tooMany"
     | "enabled"
@@ -175,7 +175,7 @@ export interface RulesProblem {
   readonly name: string;
 }
 
-/** The body of the result of a change that was not made. */
+/** The result body of a rejected change. */
 export function rulesProblemBody({ reason, name }: RulesProblem): Uint8Array {
   const writer = new ByteWriter(64);
   writeName(writer, reason);

@@ -1,6 +1,6 @@
 /**
- * The bytes of what is agreed on for the whole cluster: its settings, and the compaction that follows from them. A setting
- * stands in the log, so that no two nodes ever go by different ones.
+ * The encoding of cluster-wide settings, and of the compactions that they cause. Settings are stored in the log, so
+ * that all nodes use the same values.
  *
  *     body of "set"       settings: u8 number, u53 value
  *     body of "compact"   u53 revision, [u8 1: retain the changes of that revision; feature level `etcd`]
@@ -11,15 +11,15 @@ import { CorruptError } from "../lib/errors.ts";
 import { writeBodyCommand } from "./command_codec.ts";
 import { type Refused, refuse, refused } from "./limits.ts";
 
-/** Every setting, by its name for people. */
+/** All settings, under their user-facing names. */
 export interface Settings {
-  /** How many revisions can be read besides the newest, about. */
+  /** Approximately how many past revisions remain readable. */
   readonly history_revisions: number;
-  /** How much memory the versions may take that only old revisions show, about. Bytes. */
+  /** The approximate memory limit for versions that are visible only at past revisions. Bytes. */
   readonly history_bytes: number;
-  /** How many answers to requests with an id are kept for their repetition. */
+  /** How many responses to requests with an id are kept for retries. */
   readonly request_answers: number;
-  /** How much memory those answers may take. Bytes. */
+  /** The memory limit for those responses. Bytes. */
   readonly request_bytes: number;
 }
 
@@ -40,7 +40,7 @@ export const defaultSettings: Settings = {
   request_bytes: 64 * 1024 * 1024,
 };
 
-/** The least and the most that each setting may be. */
+/** The minimum and maximum of each setting. */
 export const settingBounds: Readonly<Record<SettingName, { readonly min: number; readonly max: number }>> = {
   history_revisions: { min: 1, max: 1_000_000_000 },
   history_bytes: { min: 1024, max: 2 ** 40 },
@@ -80,7 +80,7 @@ export function decodeSettings(bytes: Uint8Array): Partial<Settings> {
   return settings;
 }
 
-/** What is wrong with `settings`; null if nothing. */
+/** Validates `settings`. Returns null if they are valid. */
 export function settingsProblem(settings: Partial<Settings>): Refused | null {
   const given = settingNames.filter((name) => settings[name] !== undefined);
   if (given.length === 0) return refused("INVALID_REQUEST", "Cannot change settings: none is given");
@@ -93,7 +93,7 @@ export function settingsProblem(settings: Partial<Settings>): Refused | null {
   return null;
 }
 
-/** Appends the command that forgets what only revisions below `revision` show. */
+/** Appends the command that discards versions visible only below `revision`. */
 export function writeCompact(writer: ByteWriter, revision: number, { retain = false } = {}): void {
   const body = new ByteWriter(8);
   body.u53(revision);

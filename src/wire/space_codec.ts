@@ -1,6 +1,6 @@
 /**
- * The bytes of changes to the directory of spaces, which stands in the log of the group of `default`: one space that is made,
- * changed or removed. What a change does is not known here.
+ * The encoding of changes to the directory of spaces, which is stored in the log of the `default` group. Each change
+ * creates, modifies or removes one space. The effect of a change is defined elsewhere.
  *
  *     body of "space"      u8 operation, then
  *       1 create             space without its id
@@ -10,7 +10,7 @@
  *     name                 u16 length, UTF-8
  *     ids                  u16 count, u32 each
  *     voters               u8 0: those of `default`; 1: ids
- *     body of the result   of a creation: u32 id. Where nothing was changed: the reason and what it is about, two names
+ *     body of the result   of a creation: u32 id. If nothing changed: the reason and its subject, as two names
  */
 import { ByteReader } from "../lib/byte_reader.ts";
 import { ByteWriter } from "../lib/byte_writer.ts";
@@ -20,16 +20,16 @@ import { isSpaceName } from "../lib/space_name.ts";
 import { writeBodyCommand } from "./command_codec.ts";
 import { readName, writeName } from "./rules_codec.ts";
 
-/** A store of its own in the cluster, which a Raft group of its own replicates. */
+/** A separate store within the cluster, replicated by its own Raft group. */
 export interface Space {
-  /** Of its Raft group. Never used again after its removal. */
+  /** The id of its Raft group. Never reused after removal. */
   readonly id: GroupId;
   readonly name: string;
-  /** The voters of its first configuration: every node founds the group alike. */
+  /** The voters of its initial configuration, so that every node creates the group identically. */
   readonly founders: readonly NodeId[];
-  /** The voters that it should have; null: those of `default`, whichever they come to be. */
+  /** The desired voters; null to track the voters of `default`. */
   readonly voters: readonly NodeId[] | null;
-  /** What its keys and values may take before it refuses further ones; 0: no limit. */
+  /** The size of its keys and values beyond which it rejects more; 0 for no limit. */
   readonly quotaBytes: number;
 }
 
@@ -37,7 +37,7 @@ export type NewSpace = Omit<Space, "id">;
 
 export type SpaceChange =
   | ({ readonly kind: "create" } & NewSpace)
-  /** Whatever is left out stays as it is. */
+  /** Omitted fields are unchanged. */
   | ({ readonly kind: "change"; readonly id: GroupId } & Partial<Pick<Space, "voters" | "quotaBytes">>)
   | { readonly kind: "remove"; readonly id: GroupId };
 
@@ -45,7 +45,7 @@ const operations: Readonly<Record<SpaceChange["kind"], number>> = { create: 1, c
 const partVoters = 1;
 const partQuota = 2;
 
-/** Appends one command that makes, changes or removes a space. */
+/** Appends one command that creates, changes or removes a space. */
 export function writeSpaceChange(writer: ByteWriter, change: SpaceChange): void {
   const body = new ByteWriter(64);
   body.u8(operations[change.kind]);
@@ -126,7 +126,7 @@ function writeIds(writer: ByteWriter, ids: readonly NodeId[]): void {
   for (const id of ids) writer.u32(id);
 }
 
-/** Ids in ascending order, each once: what a configuration can hold. */
+/** Reads strictly ascending ids, as a configuration requires. */
 function readIds(reader: ByteReader): readonly NodeId[] {
   const count = reader.u16();
   if (count * 4 > reader.remaining) throw new CorruptError("truncated");
@@ -136,11 +136,11 @@ function readIds(reader: ByteReader): readonly NodeId[] {
   return ids;
 }
 
-/** Why the directory was not changed, and what that is about. */
+/** Why a change to the directory was rejected, and the name that the reason refers to. */
 export interface SpaceProblem {
   readonly reason:
     | "exists"
-    /** There is none with this id, or no more. */
+    /** No space with this id exists, or it was removed. */
     | "noSpace"
     | "tooMany";
   readonly name: string;
@@ -158,7 +158,7 @@ export function readSpaceId(body: Uint8Array): GroupId {
   return new ByteReader(body).u32();
 }
 
-/** The body of the result of a change that was not made. */
+/** The result body of a rejected change. */
 export function spaceProblemBody({ reason, name }: SpaceProblem): Uint8Array {
   const writer = new ByteWriter(64);
   writeName(writer, reason);

@@ -1,12 +1,13 @@
 /**
- * The bytes of transactions: some comparisons, and two lists of operations, of which one is carried out in one revision.
+ * The encoding of transactions: comparisons and two lists of operations, one of which is executed in a single revision.
  *
  *     body of "txn"    u8 compareCount, comparisons, u32 thenLength, operations, operations to the end: the else branch
  *     comparison       u8 target, u8 relation, u16 keyLength, key, u32 operandLength, operand: a value, else u53
- *                      of a range: the target with flagRange, and after the key u16 endLength, end. Needs {@link levelOf} ranges
+ *                      of a range: the target with flagRange, and after the key u16 endLength, end.
+ *                      Requires the feature level `ranges` ({@link levelOf})
  *     operation        a put or delete without a condition (command_codec), or a "query": a get or range (query_codec)
  *     body of result   u8 branch (1: then), u8 count, for each operation: u8 kind, then
- *                      put: u53 modRevision   delete: u32 deleted   query: answer (answer_codec)   left out: nothing
+ *                      put: u53 modRevision   delete: u32 deleted   query: answer (answer_codec)   omitted: nothing
  */
 import { ByteReader } from "../lib/byte_reader.ts";
 import { ByteWriter } from "../lib/byte_writer.ts";
@@ -15,7 +16,7 @@ import { beginBodyCommand, CommandCursor, endBodyCommand, writeBodyCommand } fro
 import { type Refused, boundProblem, keyProblem, refuse, refused } from "./limits.ts";
 import { decodeQuery } from "./query_codec.ts";
 
-/** What is compared: of a key that does not exist, its value never holds, and the numbers are 0. */
+/** The field to compare. For a missing key, every value comparison fails and the numbers are 0. */
 export const compareTargets = ["value", "version", "create_revision", "mod_revision", "lease"] as const;
 export const compareRelations = ["=", "!=", "<", ">"] as const;
 
@@ -25,8 +26,8 @@ export type CompareRelation = (typeof compareRelations)[number];
 export interface Comparison {
   readonly key: Uint8Array;
   /**
-   * Left out: it is about one key. Else about each that exists from `key` up to `end`, where null, or empty, stands for all that follow;
-   * and where there is none, as about a key that does not exist.
+   * If omitted, compares one key. Otherwise compares every existing key from `key` up to `end`; null or empty means no
+   * upper bound. A range without keys is compared like a missing key.
    */
   readonly end?: Uint8Array | null;
   readonly relation: CompareRelation;
@@ -42,16 +43,16 @@ export interface Txn {
   readonly else: Uint8Array;
 }
 
-/** The most comparisons, and the most operations in each branch. */
+/** The default limit on comparisons, and on operations in each branch. */
 export const txnOperationsMax = 128;
 
 /** What one operation of a transaction did. */
 export type TxnOperationResult =
   | { readonly kind: "put"; readonly modRevision: number }
   | { readonly kind: "delete"; readonly deleted: number }
-  /** An answer, as a view, for the reader of its query. */
+  /** The query's response as a view, to be decoded by that query's reader. */
   | { readonly kind: "query"; readonly answer: Uint8Array }
-  /** The answers together would be larger than an answer may be. */
+  /** Omitted because the responses together would exceed the size limit. */
   | { readonly kind: "omitted" };
 
 export interface TxnResult {
@@ -63,7 +64,7 @@ export interface TxnResult {
 /** From this count on, a u16 with the real count follows the u8. Requires the feature level `etcd`. */
 const longCount = 255;
 
-/** In the byte of the target. */
+/** Set in the target byte. */
 const flagRange = 0x80;
 
 const resultKinds = { put: 1, delete: 2, query: 3, omitted: 4 } as const;
@@ -97,7 +98,7 @@ function readCount(reader: ByteReader): number {
   return count === longCount ? reader.u16() : count;
 }
 
-/** Appends a get or range to a branch; `query` is what its own writer wrote. */
+/** Appends an encoded get or range query to a branch. */
 export function writeTxnQuery(writer: ByteWriter, query: Uint8Array): void {
   writeBodyCommand(writer, "query", query);
 }
@@ -163,12 +164,12 @@ function checkOperation(operation: CommandCursor): void {
   if (operation.ttlMs > 0) throw new CorruptError("a lease that is granted inside a transaction");
 }
 
-/** Whether it may be written only once every member can read that: see `levelOf` in level.ts. */
+/** Whether the transaction compares ranges, which all members must support first. See `levelOf` in level.ts. */
 export function comparesRanges({ compare }: Pick<Txn, "compare">): boolean {
   return compare.some(({ end }) => end !== undefined);
 }
 
-/** What is wrong with a transaction as a whole; `operationProblem` judges one operation. Null: nothing. */
+/** Validates a whole transaction, with `operationProblem` for each operation. Returns null if it is valid. */
 export function txnProblem(
   txn: Txn,
   operationProblem: (operation: CommandCursor) => Refused | null,
@@ -185,7 +186,7 @@ export function txnProblem(
   );
 }
 
-/** No key is written twice in one branch: all of it is one revision, which has one version of a key. */
+/** A branch must not write a key twice, because it is one revision, which has one version of each key. */
 function branchProblem(
   branch: Uint8Array,
   operationProblem: (operation: CommandCursor) => Refused | null,
@@ -216,7 +217,7 @@ function countProblem(what: string, count: number, countMax: number): Refused | 
   return refused("TOO_LARGE", `Cannot run the transaction: it has ${count} ${what}, the limit is ${countMax}`);
 }
 
-/** Appends one result of an operation; the answer to a query follows where `kind` is "query". */
+/** Appends the result of one operation. If `kind` is "query", the query's response must follow. */
 export function writeTxnOperationResult(
   writer: ByteWriter,
   result: Exclude<TxnOperationResult, { kind: "query" }> | { readonly kind: "query" },
