@@ -1,9 +1,9 @@
-/** Reads what {@link ByteWriter} wrote, from unchecked bytes: anything that does not fit is a {@link CorruptError}. */
+/** Reads untrusted bytes in the format of {@link ByteWriter}. Malformed input throws {@link CorruptError}. */
 import { CorruptError } from "./errors.ts";
 
 /**
- * Has no `DataView`: to make one costs more than most messages take to read, and once an offset into one was computed as a
- * floating-point number, JavaScriptCore leaves its compiled code at every read, for the life of the process.
+ * Avoids `DataView`. Creating one costs more than reading most messages, and once an offset has been a floating-point
+ * number, JavaScriptCore deoptimizes at every read for the life of the process.
  */
 export class ByteReader {
   private offset = 0;
@@ -46,7 +46,7 @@ export class ByteReader {
     return this.source.subarray(this.advance(length), this.offset);
   }
 
-  /** Whether the next bytes are `expected`; passes over as many. */
+  /** Whether the next bytes equal `expected`. Skips that many bytes either way. */
   skipIf(expected: Uint8Array): boolean {
     const { length } = expected;
     const start = this.advance(length);
@@ -54,25 +54,25 @@ export class ByteReader {
     return true;
   }
 
-  /** Passes over the next `length` bytes. */
+  /** Skips the next `length` bytes. */
   skip(length: number): void {
     this.advance(length);
   }
 
-  /** Passes over `bytes`, and returns where they begin. */
+  /** Skips `bytes` and returns their start offset. */
   private advance(bytes: number): number {
     const start = this.offset;
     const end = start + bytes;
     if (end > this.source.length) throw new CorruptError("truncated");
-    this.offset = end >>> 0; // stays an integer for the compiler, whatever `bytes` was computed as
+    this.offset = end >>> 0; // keeps the offset an integer for the JIT, even if `bytes` is a float
     return start;
   }
 }
 
-/** Four bytes of `bytes` from `offset` on, without a reader. A byte that is not there counts as 0. */
+/** Reads the u32 at `offset` without a reader. Missing bytes count as 0. */
 export function u32At(bytes: Uint8Array, offset: number): number {
   const low = ((bytes[offset + 1] ?? 0) << 16) | ((bytes[offset + 2] ?? 0) << 8) | (bytes[offset + 3] ?? 0);
   const high = bytes[offset] ?? 0;
-  // Apart, so that checksums do not make floating-point numbers of all lengths.
+  // Use separate paths, so that large checksums do not make the JIT treat every length as a float.
   return high < 0x80 ? (high << 24) | low : high * 0x100_0000 + low;
 }

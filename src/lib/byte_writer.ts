@@ -1,4 +1,4 @@
-/** One growing buffer that values are appended to, big-endian. The caller that takes the bytes decides whether to copy. */
+/** A growable buffer for appending big-endian values. The caller decides whether to copy the result. */
 import { assert } from "./assert.ts";
 import { ProaError } from "./errors.ts";
 
@@ -8,7 +8,9 @@ const noBuffer = new Uint8Array(0);
 export class ByteWriter {
   private buffer: Uint8Array<ArrayBuffer>;
   private end = 0;
-  /** The size of the buffer that {@link take} gave away. The next write allocates it again; many writers have none. */
+  /**
+   * The size of the buffer that {@link take} gave away. It is reallocated on the next write, which often never comes.
+   */
   private takenCapacity = 0;
 
   constructor(capacityBytes = 256) {
@@ -56,7 +58,7 @@ export class ByteWriter {
     this.end += value.length;
   }
 
-  /** The bytes of `source` from `start` up to `end`, without `end`: cheaper than a view of them, where they are few. */
+  /** Appends `source` from `start` to `end`, exclusive. Cheaper than creating a view for short ranges. */
   copy(source: Uint8Array, start: number, end: number): void {
     const length = end - start;
     this.reserve(length);
@@ -69,7 +71,7 @@ export class ByteWriter {
     this.bytes(utf8.encode(text));
   }
 
-  /** One byte for each UTF-16 unit of `text`, of which none is above 255. */
+  /** Appends one byte per UTF-16 unit of `text`. No unit may exceed 255. */
   latin1(text: string): void {
     const { length } = text;
     this.reserve(length);
@@ -93,7 +95,10 @@ export class ByteWriter {
     return this.buffer.slice(0, this.end);
   }
 
-  /** What was written, in a buffer that is not written to again; the writer starts again empty. Copies only what would waste space. */
+  /**
+   * Returns the written bytes, which the caller now owns, and empties the writer. Copies only if the buffer is mostly
+   * unused.
+   */
   take(): Uint8Array<ArrayBuffer> {
     const wasteful = this.end * 2 < this.buffer.length;
     const taken = wasteful ? this.buffer.slice(0, this.end) : this.buffer.subarray(0, this.end);
@@ -105,7 +110,7 @@ export class ByteWriter {
     return taken;
   }
 
-  /** Forgets what was written and keeps the buffer. */
+  /** Discards the written bytes and keeps the buffer. */
   reset(): void {
     this.end = 0;
   }

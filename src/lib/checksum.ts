@@ -1,7 +1,12 @@
-/** CRC-32 (the polynomial of zlib and Ethernet), the one checksum of frames and log entries. Detects faults, not forgery. */
+/**
+ * CRC-32 (the polynomial of zlib and Ethernet), used for all frames and log entries. Detects corruption, not forgery.
+ */
 import { crc32 as zlibCrc32 } from "node:zlib";
 
-/** The CRC-32 of `bytes`, continued from `seed` (the checksum of what came before; 0 to begin). An unsigned 32-bit integer. */
+/**
+ * The CRC-32 of `bytes`, continued from `seed` (the checksum of what came before; 0 to begin). An unsigned 32-bit
+ * integer.
+ */
 export function crc32(bytes: Uint8Array, seed = 0): number {
   // Node.js may pass an empty array to zlib as a null pointer, for which zlib returns 0 instead of the seed.
   return bytes.length === 0 ? seed : zlibCrc32(bytes, seed);

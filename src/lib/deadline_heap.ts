@@ -1,15 +1,15 @@
-/** Things to do, by when each is due: the next one at once, any other in logarithmic time. */
+/** A min-heap of deadlines: constant time to find the earliest, logarithmic time to update any item. */
 import { assert } from "./assert.ts";
 
 export interface Due {
-  /** Changed by {@link DeadlineHeap.move} alone, while it is in a heap. */
+  /** While the item is in a heap, change this only through {@link DeadlineHeap.move}. */
   due: number;
-  /** Where it is in its heap; -1: in none. */
+  /** The item's position in its heap; -1 if it is in none. */
   place: number;
 }
 
 export class DeadlineHeap<Item extends Due> {
-  /** Invariant: nothing is due before what is at `(place - 1) >> 1`. */
+  /** Invariant: no item is due before its parent at `(place - 1) >> 1`. */
   private items: Item[] = [];
 
   get length(): number {
@@ -37,7 +37,7 @@ export class DeadlineHeap<Item extends Due> {
     item.place = -1;
   }
 
-  /** Changes when `item`, which is in the heap, is due. */
+  /** Changes the deadline of `item`, which must be in the heap. */
   move(item: Item, due: number): void {
     assert(this.items[item.place] === item, "item is not in the heap");
     item.due = due;
@@ -70,7 +70,7 @@ export class DeadlineHeap<Item extends Due> {
     return place === 0 ? undefined : this.items[(place - 1) >> 1];
   }
 
-  /** The one of its two children that is due first. */
+  /** The child with the earlier deadline. */
   private firstChildOf({ place }: Item): Item | undefined {
     const left = this.items[2 * place + 1];
     const right = this.items[2 * place + 2];

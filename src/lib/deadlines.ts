@@ -1,13 +1,13 @@
 /**
- * Many deadlines on one timer. Requests come and go by the thousand and almost none times out, so adding and removing
- * is a set operation; the timer runs only when the earliest deadline that it ever saw has come.
+ * Many deadlines on one timer. Requests are numerous and rarely time out, so adding and removing are just set
+ * operations. The timer fires only at the earliest deadline added, even if that waiter was removed.
  */
 
-/** What the timer is made of; a node's clock has both. */
+/** The timer primitives, which a node's clock provides. */
 export interface Timers {
-  /** Milliseconds that never go back. */
+  /** Monotonic milliseconds. */
   now(): number;
-  /** Calls `callback` once, no earlier than `deadline`; returns how to prevent that. */
+  /** Calls `callback` once, no earlier than `deadline`. Returns a function that cancels the call. */
   at(deadline: number, callback: () => void): () => void;
 }
 
@@ -36,7 +36,7 @@ export class Deadlines<T extends Waiter> {
     if (waiter.deadline < this.timerDeadline) this.arm(waiter.deadline);
   }
 
-  /** Whether `waiter` was still there. */
+  /** Removes `waiter`. Returns whether it was still waiting. */
   delete(waiter: T): boolean {
     return this.waiting.delete(waiter);
   }
@@ -71,7 +71,7 @@ export class Deadlines<T extends Waiter> {
     }
     try {
       for (const waiter of expired) {
-        if (this.waiting.delete(waiter)) this.onExpired(waiter); // the end of one may have ended another
+        if (this.waiting.delete(waiter)) this.onExpired(waiter); // an earlier callback may have removed it
       }
     } catch (error) {
       this.arm(now); // the process may survive the exception, and the other waiters must still expire

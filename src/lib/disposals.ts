@@ -1,4 +1,4 @@
-/** What is to be undone in the end, the latest first. `AsyncDisposableStack` does the same, and Node.js 22 has none. */
+/** Cleanup actions, run in reverse order. Equivalent to `AsyncDisposableStack`, which Node.js 22 lacks. */
 export class Disposals implements AsyncDisposable {
   private actions: (() => void | Promise<void>)[] = [];
 
@@ -6,7 +6,7 @@ export class Disposals implements AsyncDisposable {
     this.actions.push(action);
   }
 
-  /** Hands all of it over to what is returned; nothing is left here. */
+  /** Moves all actions to a new instance, leaving this one empty. */
   move(): Disposals {
     const moved = new Disposals();
     moved.actions = this.actions;
@@ -14,7 +14,7 @@ export class Disposals implements AsyncDisposable {
     return moved;
   }
 
-  /** Undoes everything, also after an action that fails; rejects with the first failure. May be called again. */
+  /** Runs all actions, even if some fail, and rejects with the first failure. May be called again. */
   async disposeAsync(): Promise<void> {
     const failures: unknown[] = [];
     for (let action = this.actions.pop(); action !== undefined; action = this.actions.pop()) {

@@ -1,6 +1,6 @@
 /**
- * Counts durations for a Prometheus histogram: few buckets with fixed bounds, each twice as long as the one before. Recording
- * costs a few instructions; lib/histogram.ts has finer buckets, for percentiles.
+ * Counts durations for a Prometheus histogram, with a few fixed buckets whose bounds double. Recording costs a few
+ * instructions. lib/histogram.ts has finer buckets, for percentiles.
  */
 
 /** The first bound, in milliseconds. An eighth, so that the others are whole thousandths of a second from 1 ms on. */
@@ -8,14 +8,14 @@ const firstMs = 1 / 8;
 const boundCount = 17;
 const longestMs = firstMs * 2 ** (boundCount - 1);
 
-/** The longest duration of each bucket but the last, in seconds: 125 µs to 8.192 s. */
+/** The upper bound of every bucket except the last, in seconds: 125 µs to 8.192 s. */
 export const durationBounds: readonly number[] = Array.from(
   { length: boundCount },
   (_, at) => (firstMs * 2 ** at) / 1000,
 );
 
 export class Durations {
-  /** One for each of {@link durationBounds}, and one for what is longer. */
+  /** One count for each of {@link durationBounds}, and one for longer durations. */
   private readonly counts = new Float64Array(boundCount + 1);
   private totalMs = 0;
 
@@ -27,13 +27,13 @@ export class Durations {
     this.totalMs += elapsedMs;
   }
 
-  /** How many durations did not exceed each of {@link durationBounds}, and behind these how many there are. */
+  /** The cumulative count for each of {@link durationBounds}, followed by the total count. */
   cumulative(): readonly number[] {
     let sum = 0;
     return Array.from(this.counts, (count) => (sum += count));
   }
 
-  /** All durations together. Seconds. */
+  /** The sum of all durations. Seconds. */
   get sum(): number {
     return this.totalMs / 1000;
   }
@@ -42,5 +42,5 @@ export class Durations {
 function bucketOf(ms: number): number {
   if (ms <= firstMs) return 0;
   if (ms > longestMs) return boundCount;
-  return 32 - Math.clz32(Math.ceil(ms / firstMs) - 1); // how often the first bound has to be doubled
+  return 32 - Math.clz32(Math.ceil(ms / firstMs) - 1); // the number of doublings of the first bound
 }

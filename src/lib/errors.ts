@@ -15,8 +15,8 @@ export class UnknownVersionError extends CorruptError {}
 export type Applied = "no" | "unknown" | "yes";
 
 /**
- * Every code that an error of the CLI or of the service port can carry, with its exit status. 3 promises that the same call
- * may succeed later; an error with such a code that never can is {@link ErrorDetail.final}.
+ * Every error code of the CLI and the service port, with its exit status. Status 3 means that a retry may succeed; a
+ * permanent failure with such a code is marked {@link ErrorDetail.final}.
  */
 export const exitOfCode = {
   INTERNAL: 1,
@@ -70,7 +70,7 @@ export type ErrorCode = keyof typeof exitOfCode;
 
 /** Additional fields of an error. */
 export interface ErrorDetail {
-  /** The next thing to do, naming a command where there is one. */
+  /** The suggested next step, naming a command if there is one. */
   readonly hint?: string;
   /** Default: "unknown" for OUTCOME_UNKNOWN, else "no". */
   readonly applied?: Applied;
@@ -114,7 +114,7 @@ export class ProaError extends Error {
     this.passing = detail.passing ?? false;
   }
 
-  /** The object that the CLI prints with `--json` and that the service port answers with. */
+  /** The object that the CLI prints with `--json` and that the service port responds with. */
   toJSON(): { error: Record<string, unknown> } {
     const { code, exit, message, hint, applied, tried, revision, requestId } = this;
     return { error: { code, exit, message, hint, applied, tried, revision, request_id: requestId } };

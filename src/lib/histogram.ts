@@ -1,12 +1,12 @@
-/** Counts durations in buckets that grow with them: any percentile to within 1.6 %, in constant memory, however many there are. */
+/** A histogram with logarithmic buckets: any percentile to within 1.6 %, in constant memory. */
 import { assert } from "./assert.ts";
 
-/** Below it every microsecond has a bucket of its own; above it every power of two has half as many. */
+/** Below this value, each microsecond has its own bucket. Above it, each power of two has half this many buckets. */
 const exactBelow = 128;
 const bucketsPerDoubling = exactBelow / 2;
 const doublings = 24;
 const bucketCount = exactBelow + doublings * bucketsPerDoubling;
-/** About 35 minutes. Longer durations count as this one. Microseconds. */
+/** About 35 minutes. Longer durations are clamped to this. Microseconds. */
 const longest = exactBelow * 2 ** doublings - 1;
 
 export class Histogram {
@@ -33,7 +33,7 @@ export class Histogram {
     if (value > this.greatest) this.greatest = value;
   }
 
-  /** The duration that a `share` (from 0 to 1) of all do not exceed, rounded up. Microseconds; 0 if there is none. */
+  /** The duration not exceeded by `share` (0 to 1) of the samples, rounded up. Microseconds; 0 without samples. */
   percentile(share: number): number {
     assert(share >= 0 && share <= 1, "share out of range");
     const wanted = Math.max(1, Math.ceil(share * this.total));
@@ -45,7 +45,7 @@ export class Histogram {
     return this.greatest;
   }
 
-  /** How many durations did not exceed `micros`, as far as the buckets tell. */
+  /** How many durations did not exceed `micros`, at bucket resolution. */
   countUpTo(micros: number): number {
     const end = bucketOf(Math.min(longest, Math.round(micros)));
     let count = 0;

@@ -1,8 +1,8 @@
-/** Names of hosts as HTTP headers and settings have them: reads them and compares them, and looks nothing up. */
+/** Parses and classifies host names from HTTP headers and settings, without DNS lookups. */
 import { ProaError } from "./errors.ts";
 
 export interface Host {
-  /** In small letters, without a final dot; an IPv6 address without its brackets. */
+  /** Lowercase, without a trailing dot. An IPv6 address has no brackets. */
   readonly name: string;
   /** Null where none is given. */
   readonly port: number | null;
@@ -19,19 +19,19 @@ export function parseHost(text: string): Host | null {
   return port !== null && port > portMax ? null : { name, port };
 }
 
-/** Whether `name` is this machine for every program, without a look at a name server (RFC 6761 §6.3). */
+/** Whether `name` always refers to this machine, without a DNS lookup (RFC 6761 §6.3). */
 export function isLoopbackName(name: string): boolean {
   return (
     name === "localhost" || name.endsWith(".localhost") || name === "::1" || /^(?:::ffff:)?127(?:\.\d+)+$/.test(name)
   );
 }
 
-/** Whether `name` is an address, which no name server can turn into another one. A name whose last label is a number is read as IPv4. */
+/** Whether `name` is an IP address, which DNS cannot redirect. A name whose last label is a number counts as IPv4. */
 export function isAddress(name: string): boolean {
   return name.includes(":") || /(?:^|\.)(?:\d+|0x[0-9a-f]*)$/.test(name);
 }
 
-/** Reads one element of a list of hosts that may be named: as in a URL, or a whole URL. Throws USAGE. */
+/** Parses one entry of the host allowlist: a host as written in a URL, or a whole URL. Throws USAGE. */
 export function parseAllowedHost(text: string): Host {
   const host = parseHost(
     text

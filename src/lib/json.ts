@@ -1,7 +1,7 @@
-/** JSON from a server, a request or a file, before anything about it is believed. */
+/** Parses untrusted JSON from a server, a request or a file. */
 import { decodeText } from "./text_encoding.ts";
 
-/** Lists and objects inside of one another. What is nested deeper overflows the stack of code that walks through it. */
+/** The maximum nesting of arrays and objects. Deeper nesting overflows the stack of recursive code. */
 const depthMax = 1000;
 
 export type JsonReading =
@@ -21,7 +21,7 @@ export function readJson(bytes: Uint8Array): JsonReading {
   return decoded.ok ? readJsonText(decoded.text) : { ok: false, cause: "encoding", reason: decoded.reason };
 }
 
-/** {@link readJson} for what is decoded already. */
+/** {@link readJson} for text that is already decoded. */
 export function readJsonText(text: string): JsonReading {
   if (isTooDeep(text)) {
     return { ok: false, cause: "depth", reason: `it nests lists and objects more than ${depthMax} deep` };
@@ -39,7 +39,7 @@ export function isRecord(value: unknown): value is Readonly<Record<string, unkno
   return typeof value === "object" && value !== null && !Array.isArray(value);
 }
 
-/** Strings are passed over at once: they are most of a long text. */
+/** Skips strings in one step, because they make up most of a long text. */
 function isTooDeep(text: string): boolean {
   if (text.length <= 2 * depthMax) return false;
   let depth = 0;
@@ -54,8 +54,8 @@ function isTooDeep(text: string): boolean {
 }
 
 /**
- * A name that an object in `text` has twice, in its quotes, or null. A parser keeps only the last of them. For text that is
- * JSON.
+ * A duplicate key of an object in `text`, with its quotes, or null. A parser would keep only the last value. `text`
+ * must be valid JSON.
  */
 export function repeatedName(text: string): string | null {
   const open: (Set<string> | null)[] = []; // the names of each object, null for a list
@@ -77,7 +77,7 @@ export function repeatedName(text: string): string | null {
   return null;
 }
 
-/** Where the string ends that begins at `start`; the end of the text where it does not. */
+/** The offset of the closing quote of the string at `start`; the end of the text if it is unterminated. */
 function stringEnd(text: string, start: number): number {
   for (let end = text.indexOf('"', start + 1); end !== -1; end = text.indexOf('"', end + 1)) {
     let slashes = 0;

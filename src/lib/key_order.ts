@@ -1,4 +1,4 @@
-/** Bounds of ranges of keys, in the order of their bytes. */
+/** Bounds of key ranges, in byte order. */
 
 /** The lowest key above `key`. */
 export function successor(key: Uint8Array): Uint8Array {

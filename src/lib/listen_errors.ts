@@ -1,10 +1,12 @@
-/** What both HTTP servers do with an error: a port that cannot be had is explained, a bug stops the process. */
+/** Error handling shared by both HTTP servers: a failure to listen is explained, and a bug stops the process. */
 import { ProaError } from "./errors.ts";
 
-/** How a node ends that finds any of its ports taken: a demo looks for these words in its log. */
+/** The message with which a node exits if one of its ports is taken. A demo searches the node's log for it. */
 export const portInUse = "the port is in use";
 
-/** The error for a port that could not be opened; anything but a busy or foreign address is returned as it is. */
+/**
+ * The error for a port that could not be opened. Errors other than a busy or unusable address are returned unchanged.
+ */
 export function portError(error: unknown, address: { readonly hostname: string; readonly port: number }): unknown {
   const code = error instanceof Error && "code" in error ? error.code : undefined;
   const endpoint = `${address.hostname.includes(":") ? `[${address.hostname}]` : address.hostname}:${address.port}`;
@@ -28,7 +30,7 @@ function reason(code: unknown): string {
   return code === "EACCES" ? "permission denied" : "this machine has no such address";
 }
 
-/** Deno gives a name that cannot be resolved no code. */
+/** On Deno, a failed name lookup has no error code. */
 function isLookupFailure(error: unknown): boolean {
   return error instanceof Error && error.message.includes("failed to lookup address");
 }

@@ -1,19 +1,21 @@
-/** What a component says about its life: one line an event, for people, with a level. Where the lines go is the caller's choice. */
+/** Leveled logging, with one human-readable line per event. The caller chooses the destination. */
 
 export type LogLevel = "debug" | "info" | "warn" | "error";
 
-/** Facts of one event; printed as `name=value`. */
+/** The fields of one event; printed as `name=value`. */
 export type LogFields = Readonly<Record<string, string | number | boolean | null>>;
 
 export interface Logger {
-  /** Whether lines of level debug are wanted, so that it pays to make them. */
+  /** Whether debug logging is enabled, so that callers can skip building debug lines. */
   readonly wantsDebug?: boolean;
   log(level: LogLevel, event: string, fields?: LogFields): void;
 }
 
 const rank: Record<LogLevel, number> = { debug: 0, info: 1, warn: 2, error: 3 };
 
-/** Formats each event of at least `minLevel` as one line and hands it to `write`; `timestamp` gives its first column. */
+/**
+ * Formats each event of at least `minLevel` as one line and hands it to `write`; `timestamp` gives its first column.
+ */
 export function lineLogger(options: {
   readonly minLevel: LogLevel;
   readonly timestamp: () => string;
@@ -29,11 +31,13 @@ export function lineLogger(options: {
   };
 }
 
-/** The same for programs: each event as one JSON object on a line, with the facts beside `time`, `level` and `message`. */
+/**
+ * Like {@link lineLogger}, but writes one JSON object per line, with the fields next to `time`, `level` and `message`.
+ */
 export function jsonLogger(options: {
   readonly minLevel: LogLevel;
   readonly timestamp: () => string;
-  /** What stands in every line, such as the id of the node. */
+  /** Fields included in every line, such as the node id. */
   readonly always?: LogFields;
   readonly write: (line: string, level: LogLevel) => void;
 }): Logger {
@@ -48,7 +52,7 @@ export function jsonLogger(options: {
   };
 }
 
-/** A logger that says nothing. */
+/** A logger that discards everything. */
 export const silentLogger: Logger = { log: () => undefined };
 
 function quoted(value: string | number | boolean | null): string {

@@ -1,10 +1,13 @@
-/** Waits for somebody else by the time that this process gets to run: on a busy machine the other one is as late as we are. */
+/**
+ * A timeout that counts only the time in which this process gets to run. On a busy machine, the other party is delayed
+ * just as much.
+ */
 import { sleep } from "./sleep.ts";
 
-/** Short against what others are given, long against what a timer costs. Milliseconds. */
+/** Short compared with the timeouts, long compared with the cost of a timer. Milliseconds. */
 const stepMs = 25;
 
-/** Resolves to null after `ms`, and later by all that the steps of the wait were late. */
+/** Resolves to null after `ms`, plus the total lateness of the individual steps. */
 export async function ownTime(ms: number): Promise<null> {
   for (let left = ms; left > 0; left -= stepMs) await sleep(Math.min(left, stepMs));
   return null;

@@ -1,16 +1,16 @@
-/** Gives memory back at once that would else wait for the collector. */
+/** Frees buffers immediately instead of leaving them to the garbage collector. */
 
-/** Below it a collection costs less than the call. Bytes. */
+/** Below this size, garbage collection is cheaper than the call. Bytes. */
 const releasedBytesMin = 16 * 1024;
 
-/** Node.js 20 cannot, and runs clients alone. */
+/** Node.js 20 lacks `transfer`, but it runs only clients. */
 const canTransfer = "transfer" in ArrayBuffer.prototype;
 
 /**
- * Frees a large buffer that is not read again; `bytes` and every other view of it are empty afterwards. Leaves a
- * buffer alone of which `bytes` is only a part. Blocks of a hundred kilobytes that come and go a thousand times a second
- * are then the same few blocks again and again: left to the collector each would be new memory, which the system has to
- * clear, and that took a third of all processor time.
+ * Frees a large buffer that will not be read again; `bytes` and all other views of it become empty. Does nothing if
+ * `bytes` covers only part of its buffer. Blocks of a hundred kilobytes, allocated a thousand times a second, can then
+ * reuse the same memory. Left to the garbage collector, each would be fresh memory that the kernel must zero, which
+ * took a third of all CPU time.
  */
 export function release(bytes: Uint8Array | Int32Array): void {
   const { buffer } = bytes;

@@ -1,18 +1,18 @@
-/** Short stretches of bytes as arrays of their own, without an object for each. */
+/** Presents short byte ranges as arrays without allocating an object for each. */
 
-/** Above it a view is cheaper than a copy. Bytes. */
+/** Above this size, a view is cheaper than a copy. Bytes. */
 const copiedBytesMax = 1024;
 
 /**
- * One buffer with a view of each length, made when it is first wanted. For calls that take a whole array, such as a
- * checksum: making a view for each of them costs more than the copy, and leaves as many to the collector.
+ * One buffer with a lazily created view for each length. For calls that take a whole array, such as a checksum, where a
+ * new view per call would cost more than the copy and create garbage.
  */
 export class Scratch {
   private readonly buffer = new Uint8Array(copiedBytesMax);
-  /** By their lengths. */
+  /** Indexed by length. */
   private readonly views: (Uint8Array | undefined)[] = [];
 
-  /** The bytes of `source` from `start` up to `end`, without `end`: to be read only, and good until the next call. */
+  /** The bytes of `source` from `start` to `end`, exclusive. Read-only, and valid until the next call. */
   bytes(source: Uint8Array, start: number, end: number): Uint8Array {
     const length = end - start;
     if (length > copiedBytesMax) return source.subarray(start, end);

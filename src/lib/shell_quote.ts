@@ -1,11 +1,11 @@
-/** Words as they can be pasted into a shell: for every command that is printed with a path or a key in it. */
+/** Shell quoting for printed commands that contain a path or a key, so that they can be pasted. */
 
-/** The line that a POSIX shell takes apart into `words`. */
+/** The line that a POSIX shell splits into `words`. */
 export function quoteLine(words: readonly string[]): string {
   return words.map(quoteWord).join(" ");
 }
 
-/** A word as it can be pasted into any POSIX shell: as it is where nothing in it has a meaning there. */
+/** Quotes a word for any POSIX shell. A word without special characters is returned unchanged. */
 export function quoteWord(word: string): string {
   return /^[\w@%+=:,./-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`;
 }

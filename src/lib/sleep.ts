@@ -1,4 +1,4 @@
-/** Lets time pass in code that may wait; what a seed decides uses the timers of its clock instead. */
+/** Sleeping for asynchronous code. Code that must be deterministic under a seed uses its clock's timers instead. */
 
 /** Resolves after `delayMs`. */
 export function sleep(delayMs: number): Promise<void> {

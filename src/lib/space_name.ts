@@ -1,4 +1,4 @@
-/** What a space can be called: names go into paths, variables, labels and file names, none of which has to quote them. */
+/** Valid space names. They appear in paths, variables, labels and file names, and must never need quoting. */
 
 export const spaceNameForm = /^[a-z0-9][a-z0-9-]{0,62}$/;
 
@@ -6,7 +6,7 @@ export function isSpaceName(name: string): boolean {
   return spaceNameForm.test(name);
 }
 
-/** What is wrong with a name that is none, with one like it where there is any. */
+/** Explains why a name is invalid, and suggests a similar valid name if there is one. */
 export function spaceNameProblem(name: string): string {
   const similar = name
     .toLowerCase()

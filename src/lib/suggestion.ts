@@ -1,10 +1,10 @@
-/** Guesses which word a mistyped one was meant to be. */
+/** Suggests a correction for a mistyped word. */
 
 /** The first of `words` that is the fewest edits away from `word`; null where all are further away than `editsMax`. */
 export function nearest(word: string, words: readonly string[], editsMax = 2): string | null {
   let best: { readonly word: string; readonly distance: number } | null = null;
   for (const candidate of words) {
-    const distance = editDistance(word.slice(0, 64), candidate); // bounds the work that a long word can ask for
+    const distance = editDistance(word.slice(0, 64), candidate); // bounds the work for a long word
     if (distance <= editsMax && (best === null || distance < best.distance)) best = { word: candidate, distance };
   }
   return best?.word ?? null;

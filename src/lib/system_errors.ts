@@ -1,7 +1,7 @@
-/** Errors of the operating system, which are told apart by codes such as `ENOENT`. */
+/** Operating system errors, identified by codes such as `ENOENT`. */
 import { ProaError } from "./errors.ts";
 
-/** The code of a system error; null for anything else, our own errors with their codes among them. */
+/** The code of a system error; null for anything else, including a `ProaError`. */
 export function errorCode(error: unknown): string | null {
   if (error instanceof ProaError) return null;
   return error instanceof Error && "code" in error && typeof error.code === "string" ? error.code : null;

@@ -1,6 +1,6 @@
 /**
- * How the bytes of a text are encoded, and the text that they are: UTF-8, or UTF-16 in either byte order, with or without a
- * byte-order mark. Anything else is refused with its line and its cause, because a wrong guess would store wrong text.
+ * Detects the encoding of a text and decodes it: UTF-8, or UTF-16 in either byte order, with or without a byte-order
+ * mark. Anything else is rejected with the line and the cause, because a wrong guess would store wrong text.
  */
 
 export type TextEncoding = "utf-8" | "utf-16le" | "utf-16be";
@@ -16,7 +16,7 @@ export type DecodedText =
   /** `reason` completes "Cannot read FILE: ". */
   | { readonly ok: false; readonly reason: string };
 
-/** What a line that is not UTF-8 most often is, and what to do about it. Completes "line 3 ". */
+/** The most likely cause and fix for a line that is not UTF-8. Completes "line 3 ". */
 export const notUtf8 = "is not UTF-8, but probably in a code page such as Windows-1252: save it as UTF-8";
 
 const marks: readonly (readonly [TextEncoding, readonly number[]])[] = [
@@ -25,10 +25,10 @@ const marks: readonly (readonly [TextEncoding, readonly number[]])[] = [
   ["utf-16be", [0xfe, 0xff]],
 ];
 
-/** How much of a text tells its encoding where it has no mark. Bytes. */
+/** How much of a text without a byte-order mark is examined to detect its encoding. Bytes. */
 export const headBytes = 1024;
 
-/** The form of a text that begins with `head`: by its mark, else by where its zero bytes are. */
+/** Detects the encoding from `head`: by its byte-order mark, or else by the positions of its zero bytes. */
 export function textFormOf(head: Uint8Array): TextForm {
   for (const [encoding, mark] of marks) {
     if (beginsWith(head, mark)) return { encoding, markBytes: mark.length };
@@ -51,7 +51,7 @@ const otherForms: readonly (readonly [string, readonly number[]])[] = [
   ["it is in UTF-32: save it as UTF-8", [0x00, 0x00, 0xfe, 0xff]],
 ];
 
-/** At the 16th byte of a database of bbolt, which `etcdctl snapshot save` writes. */
+/** At offset 16 of a bbolt database, as written by `etcdctl snapshot save`. */
 const boltMagic = [0xed, 0xda, 0x0c, 0xed];
 
 /** The binary formats that a snapshot file may have, apart from proa's own. */
@@ -70,7 +70,7 @@ export function otherFormOf(head: Uint8Array): string | null {
   return otherForms.find(([, magic]) => beginsWith(head, magic))?.[0] ?? null;
 }
 
-/** The whole text that `bytes` are, without its mark. */
+/** Decodes all of `bytes`, dropping the byte-order mark. */
 export function decodeText(bytes: Uint8Array): DecodedText {
   const plain = decoded(bytes, "utf-8");
   if (plain !== null && !plain.includes("\0"))
@@ -85,12 +85,12 @@ export function decodeText(bytes: Uint8Array): DecodedText {
   return { ok: false, reason: `line ${lineOfDamage(content)} ${notUtf8}` };
 }
 
-/** The lines of `text`, whatever ends them: CRLF, LF, or CR where there is no LF at all. */
+/** Splits `text` into lines at CRLF or LF, or at CR if it contains no LF. */
 export function linesOf(text: string): readonly string[] {
   return withLineFeeds(text).split("\n");
 }
 
-/** `text` with LF at the end of each line. A CR inside of a line stays. */
+/** Normalizes line endings to LF. A CR within a line is kept. */
 export function withLineFeeds(text: string): string {
   return text.includes("\n") ? text.replaceAll("\r\n", "\n") : text.replaceAll("\r", "\n");
 }
@@ -106,21 +106,25 @@ function decoded(bytes: Uint8Array, encoding: TextEncoding): string | null {
   }
 }
 
-/** By the zeros that UTF-16 has beside each Latin letter, blank and line end. UTF-8 may hold a zero, but text around it. */
+/**
+ * Detects UTF-16 by the zero byte in each Latin letter, space and line ending. UTF-8 may contain a zero too, but
+ * surrounded by text.
+ */
 function unmarkedEncoding(head: Uint8Array): TextEncoding {
   if (head.length < 4 || !head.includes(0)) return "utf-8";
   if (isUtf16(head, 1)) return "utf-16le";
   return isUtf16(head, 0) ? "utf-16be" : "utf-8";
 }
 
-/** Whether pairs of bytes are characters, with the high byte of each at `high`. */
+/** Whether the byte pairs look like UTF-16, with the high byte at offset `high`. */
 function isUtf16(head: Uint8Array, high: 0 | 1): boolean {
   let [latin, others] = [0, 0];
   for (let at = 0; at + 1 < head.length; at += 2) {
     const [first, second] = [head[at + high] ?? 0, head[at + 1 - high] ?? 0];
     if (first === 0 && !isPrintable(second)) return false;
     if (first === 0) latin++;
-    else if (second === 0 || (isAscii(first) && isAscii(second))) others++; // of the other byte order, or two letters in UTF-8
+    // The other byte order, or two UTF-8 letters.
+    else if (second === 0 || (isAscii(first) && isAscii(second))) others++;
   }
   return latin > others;
 }
@@ -133,7 +137,7 @@ function isPrintable(byte: number): boolean {
   return byte >= 0x20 || byte === 0x09 || byte === 0x0a || byte === 0x0d;
 }
 
-/** The first line of `bytes`, from 1, that is not UTF-8. They may begin in the middle of a character. */
+/** The number of the first line that is not UTF-8, counting from 1. `bytes` may start in the middle of a character. */
 export function lineOfDamage(bytes: Uint8Array): number {
   let line = 1;
   const begin = bytes.subarray(0, 3).findIndex((byte) => (byte & 0xc0) !== 0x80);
