@@ -1,4 +1,4 @@
-/** The runtime port on Bun. */
+/** The `Runtime` implementation for Bun. */
 import { settingsOfNodes, useSettingsOfNodes } from "./bun_settings.ts";
 import { openBunSqlite } from "./bun_sqlite.ts";
 import { listenBun, serveBun } from "./bun_tcp.ts";

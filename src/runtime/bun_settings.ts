@@ -48,6 +48,6 @@ export function useSettingsOfNodes(args: readonly string[], memory: MemoryUse): 
   try {
     process.execve(execPath, [process.argv0, ...args], { ...env, ...Object.fromEntries(missing) });
   } catch {
-    // The executable was replaced just now: the node runs without the settings.
+    // The executable was just replaced. The node runs without the settings.
   }
 }

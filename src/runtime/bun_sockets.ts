@@ -2,7 +2,7 @@
 import { dlopen } from "bun:ffi";
 import { libraryName, type SocketFunctions } from "./unix_datagram.ts";
 
-/** Throws where the library is missing. */
+/** Throws if the library is missing. */
 export function openSocketFunctions(): SocketFunctions {
   const { symbols } = dlopen(libraryName, {
     socket: { args: ["i32", "i32", "i32"], returns: "i32" },

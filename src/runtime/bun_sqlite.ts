@@ -1,4 +1,4 @@
-/** The SQLite port on `bun:sqlite`. */
+/** The SQLite adapter for `bun:sqlite`. */
 import type * as Sqlite from "bun:sqlite";
 import type { SqliteDatabase, SqliteRow, SqliteStatement, SqliteParameter } from "./runtime.ts";
 import { copyRow, sqliteError } from "./sqlite_driver.ts";
@@ -9,7 +9,7 @@ export function openBunSqlite(path: string): SqliteDatabase {
   return new BunDatabase(path);
 }
 
-/** Loaded when a database is opened: most commands open none. */
+/** Loaded lazily, because most commands open no database. */
 const sqlite = (): typeof Sqlite => process.getBuiltinModule("bun:sqlite") as typeof Sqlite;
 
 class BunDatabase implements SqliteDatabase {
@@ -35,7 +35,9 @@ class BunDatabase implements SqliteDatabase {
     return new BunStatement(statement);
   }
 
-  /** A statement that is left keeps the connection open in secret, and with it the lock on the file: each is finalized first. */
+  /**
+   * Finalizes all statements first. A remaining statement would silently keep the connection open and the file locked.
+   */
   close(): void {
     for (const statement of this.statements) statement.finalize();
     this.statements.length = 0;
@@ -62,7 +64,7 @@ class BunStatement implements SqliteStatement {
   }
 }
 
-/** Runs `operation`; an error of SQLite becomes the port's, any other is a bug and passes. */
+/** Runs `operation` and translates SQLite errors to `SqliteError`. Any other error is a bug and propagates. */
 function translated<T>(operation: () => T): T {
   try {
     return operation();

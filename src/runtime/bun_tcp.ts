@@ -1,4 +1,6 @@
-/** The TCP of Bun under the HTTP server. `Bun.serve` closes connections on which requests are sent ahead, and offers no way to bound them. */
+/**
+ * Bun's TCP layer for the HTTP server. `Bun.serve` closes connections with pipelined requests and cannot limit them.
+ */
 import { PlainClient } from "../net/http/client_connection.ts";
 import { serveHttp } from "../net/http/server.ts";
 import type { ByteStream, Listen, StreamReceiver } from "../net/http/stream.ts";
@@ -38,7 +40,7 @@ export const listenBun: Listen = ({ hostname, port }, accept) => {
 class BunStream implements ByteStream {
   readonly client: PlainClient;
   receiver: StreamReceiver | null = null;
-  /** What the system did not take, in order. */
+  /** Data that the kernel has not yet accepted, in order. */
   private waiting: Uint8Array[] = [];
   private waitingBytes = 0;
   private ending = false;
@@ -60,7 +62,7 @@ class BunStream implements ByteStream {
     return this.waitingBytes;
   }
 
-  /** The system takes bytes again. */
+  /** Called when the socket is writable again. */
   flush(): void {
     while (this.waiting.length > 0) {
       const [first = new Uint8Array(0)] = this.waiting;
@@ -102,7 +104,7 @@ class BunStream implements ByteStream {
     else this.receiver?.ended();
   }
 
-  /** Closes this side; both, where the peer has closed the other. */
+  /** Half-closes the connection, or closes it fully if the peer has closed its side. */
   private shut(): void {
     if (this.peerEnded) this.socket.end();
     else this.socket.shutdown();

@@ -1,4 +1,4 @@
-/** UDP on `Bun.udpSocket`, many datagrams in one system call. */
+/** UDP on `Bun.udpSocket`, with many datagrams per system call. */
 import { portError } from "../lib/listen_errors.ts";
 import type { UdpOptions, UdpPacket, UdpSocket } from "./runtime.ts";
 
@@ -29,10 +29,10 @@ async function open({ hostname, port, receive }: UdpOptions): Promise<BunSocket>
           try {
             receive(datagram);
           } catch (error) {
-            reportError(error); // as uncaught; Bun would hand it to the function below
+            reportError(error); // report as uncaught; Bun would pass it to the handler below
           }
         },
-        error: () => undefined, // what an earlier datagram met, such as a closed port
+        error: () => undefined, // an error from an earlier datagram, such as a closed port
       },
     });
   } catch (error) {
@@ -40,7 +40,10 @@ async function open({ hostname, port, receive }: UdpOptions): Promise<BunSocket>
   }
 }
 
-/** What the system has no room for is lost. One that it refuses is, too, and those after it leave all the same. */
+/**
+ * Drops the remaining packets if the send buffer is full. A packet that the kernel rejects is dropped without affecting
+ * later ones.
+ */
 function sendAll(socket: BunSocket, packets: readonly UdpPacket[], { onTooLarge }: UdpOptions): void {
   let rest = packets;
   while (rest.length > 0) {
@@ -56,10 +59,10 @@ function sendAll(socket: BunSocket, packets: readonly UdpPacket[], { onTooLarge 
   }
 }
 
-/** A call may fail to tell what earlier datagrams have met: what fails more often than that is refused itself. */
+/** A send may fail with an earlier datagram's error. A packet that fails this many times is itself at fault. */
 const triesMax = 3;
 
-/** Why `packet` is refused; null when it is not. */
+/** Sends one packet. Returns the error code if it is rejected, otherwise null. */
 function sendAlone(socket: BunSocket, packet: UdpPacket): string | null {
   for (let tries = 1; ; tries++) {
     const result = sendMany(socket, [packet]);
@@ -68,7 +71,7 @@ function sendAlone(socket: BunSocket, packet: UdpPacket): string | null {
   }
 }
 
-/** How many have left, 0 where there is no room; or the code of the error that one of them, or an earlier one, has met. */
+/** The number of packets sent, 0 if the buffer is full, or the error code of one of these or an earlier packet. */
 function sendMany(socket: BunSocket, packets: readonly UdpPacket[]): number | string {
   const parts: (Uint8Array | number | string)[] = [];
   for (const { datagram, to } of packets) parts.push(datagram, to.port, to.address);

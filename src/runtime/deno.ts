@@ -1,4 +1,4 @@
-/** The runtime port on Deno. */
+/** The `Runtime` implementation for Deno. */
 import { fileURLToPath } from "node:url";
 import { openNodeSqlite } from "./node_sqlite.ts";
 import { listenDeno, serveDeno } from "./deno_tcp.ts";

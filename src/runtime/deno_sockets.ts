@@ -10,7 +10,7 @@ declare const Deno: {
   ): { readonly symbols: Readonly<Record<"socket" | "sendto" | "close", Native>> };
 };
 
-/** Throws where the library is missing or not permitted. */
+/** Throws if the library is missing or access is denied. */
 export function openSocketFunctions(): SocketFunctions {
   const { symbols } = Deno.dlopen(libraryName, {
     socket: { parameters: ["i32", "i32", "i32"], result: "i32" },

@@ -1,4 +1,4 @@
-/** The TCP of Deno under the HTTP server. `Deno.serve` offers no way to close idle connections. */
+/** Deno's TCP layer for the HTTP server. `Deno.serve` cannot close idle connections. */
 import { PlainClient } from "../net/http/client_connection.ts";
 import { serveHttp } from "../net/http/server.ts";
 import type { ByteStream, Listen, StreamReceiver } from "../net/http/stream.ts";
@@ -31,7 +31,7 @@ export function serveDeno(options: ServeOptions): HttpServer {
 }
 
 const readBytes = 64 * 1024;
-/** How long to wait after a connection that could not be taken. Milliseconds. */
+/** The delay after a failed accept. Milliseconds. */
 const retryMs = 50;
 
 export const listenDeno: Listen = ({ hostname, port }, accept) => {
@@ -48,7 +48,7 @@ async function acceptAll(listener: DenoListener, accept: Parameters<Listen>[1]):
       const stream = new DenoStream(connection);
       void stream.read(accept(stream));
     } else if (isClosed(connection)) return;
-    else await new Promise((resolve) => setTimeout(resolve, retryMs)); // no file descriptor is free, or the client is gone
+    else await new Promise((resolve) => setTimeout(resolve, retryMs)); // out of descriptors, or the client is gone
   }
 }
 
@@ -56,7 +56,7 @@ function isConnection(accepted: unknown): accepted is DenoConnection {
   return typeof accepted === "object" && accepted !== null && "setNoDelay" in accepted;
 }
 
-/** Whether an error says that the listener takes no more connections. */
+/** Whether the error means that the listener is closed. */
 function isClosed(error: unknown): boolean {
   return error instanceof Error && (error.name === "BadResource" || error.name === "Interrupted");
 }

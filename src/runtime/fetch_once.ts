@@ -1,7 +1,7 @@
 /**
- * One HTTP request, sent once on a connection of its own. Bun's `fetch` does that where it is asked to close the
- * connection. Deno's sends a request of any method again when its connection is cut before the answer begins, and
- * refuses the ports that browsers refuse, as that of Node.js does; there `node:http` takes its place.
+ * Sends one HTTP request exactly once, on its own connection. Bun's `fetch` does this with `Connection: close`. Deno's
+ * `fetch` resends a request of any method if the connection drops before the response starts, and like that of Node.js
+ * it rejects the ports that browsers block. Those two runtimes use `node:http` instead.
  */
 import type { IncomingMessage } from "node:http";
 import { onNode } from "./on_node.ts";
@@ -11,18 +11,18 @@ export interface SingleRequest {
   readonly method: string;
   readonly headers: Readonly<Record<string, string>>;
   readonly body?: Uint8Array<ArrayBuffer> | string;
-  /** Ends the request, and the body of the answer. */
+  /** Aborts the request and the response body. */
   readonly signal: AbortSignal;
-  /** What a connection with TLS shows and trusts; null, and left out, for one without. */
+  /** The client certificate and trusted CAs for TLS; null or omitted for plain HTTP. */
   readonly tls?: ClientMaterial | null;
 }
 
 /**
- * The answer, as soon as it begins; no redirect is followed. `url` begins with `http://`, also where TLS carries the request.
- * Rejects with what `classifyFetchFailure` understands.
+ * Resolves as soon as the response starts, and follows no redirects. `url` starts with `http://` even with TLS. Rejects
+ * with an error that `classifyFetchFailure` understands.
  */
 export function fetchOnce(url: string, { tls = null, ...request }: SingleRequest): Promise<Response> {
-  const headers = { ...request.headers, Connection: "close" }; // one that was kept alive and is dead makes Bun repeat
+  const headers = { ...request.headers, Connection: "close" }; // Bun would retry on a dead keep-alive connection
   if (onNode || "Deno" in globalThis) return fetchByNode(url, { ...request, headers }, tls);
   if (tls === null) return fetch(url, { ...request, headers, redirect: "manual" });
   const options: RequestInit & { readonly tls: object } = { ...request, headers, redirect: "manual", tls: { ...tls } };
@@ -54,5 +54,5 @@ function withTls(url: string): string {
   return url.replace(/^http:/, "https:");
 }
 
-/** Statuses whose answers have no body. */
+/** Statuses whose responses have no body. */
 const bodiless: ReadonlySet<number> = new Set([204, 205, 304]);

@@ -1,4 +1,4 @@
-/** Kinds of file systems, by the numbers that Linux gives them in statfs(2): only those whose name says what a node can rely on. */
+/** File system types by their Linux statfs(2) numbers. Lists only types whose name tells what a node can rely on. */
 import process from "node:process";
 
 const names: Readonly<Record<number, string>> = {
@@ -18,7 +18,7 @@ const names: Readonly<Record<number, string>> = {
   0x794c_7630: "overlay",
 };
 
-/** Null where the system gives no such number, and for all others. */
+/** Null on other platforms and for unlisted types. */
 export function fileSystemName(type: number): string | null {
   return process.platform === "linux" ? (names[type >>> 0] ?? null) : null;
 }

@@ -1,4 +1,4 @@
-/** What the operating system says of this process, and of the directory with its data. Reads, and holds nobody up while it does. */
+/** Operating system statistics for this process and its data directory. Reads them without blocking the event loop. */
 import { readFileSync } from "node:fs";
 import { readdir, readFile, stat, statfs } from "node:fs/promises";
 import { hostname } from "node:os";
@@ -12,12 +12,12 @@ import { syncTime } from "./sync_time.ts";
 export interface ProcessFigures {
   /** The name and version of the runtime, such as `bun 1.4.5`. */
   readonly runtime: string;
-  /** When the process began, in seconds since 1970. */
+  /** When the process started, in seconds since 1970. */
   readonly startedAt: number;
-  /** Of all its threads, user and system together. */
+  /** User and system time of all threads. */
   readonly cpuSeconds: number;
   readonly residentBytes: number;
-  /** Null where the system does not say, as the following ones. */
+  /** This and the following fields are null if the system does not report them. */
   readonly virtualBytes: number | null;
   readonly openDescriptors: number | null;
   readonly descriptorsMax: number | null;
@@ -25,10 +25,10 @@ export interface ProcessFigures {
 
 /** Bytes. */
 export interface DataFigures {
-  /** All files of the data directory but its snapshots. */
+  /** All files in the data directory except snapshots. */
   readonly log: number;
   readonly snapshots: number;
-  /** What this process may still write to the file system that holds the directory. */
+  /** The space available to this process on the directory's file system. */
   readonly available: number;
   readonly size: number;
   /** Such as `ext4` or `tmpfs`; null where that is not known. */
@@ -36,13 +36,13 @@ export interface DataFigures {
 }
 
 export interface Machine {
-  /** The same for all processes on one running kernel, containers included, and for no others; null where the system has none. */
+  /** Identifies the running kernel, and so is shared by all its processes and containers; null if unavailable. */
   readonly id: string | null;
   readonly host: string;
   process(): Promise<ProcessFigures>;
-  /** Takes as long as the disk does; who asks meanwhile gets the same answer. Rejects with what the system says. */
+  /** May be as slow as the disk. Concurrent callers share one result. Rejects with the system error. */
   data(): Promise<DataFigures>;
-  /** How long the disk of the data takes for a small write, in milliseconds. Who asks meanwhile gets the same answer. */
+  /** The data disk's latency for a small durable write, in milliseconds. Concurrent callers share one result. */
   syncTime(): Promise<number>;
 }
 
@@ -90,27 +90,27 @@ async function figuresOf(data: { readonly directory: string; readonly snapshots:
   return { log, snapshots, available: bavail * bsize, size: blocks * bsize, fileSystem: fileSystemName(type) };
 }
 
-/** Of the boot id, which is no secret, only a part: enough to compare. */
+/** A prefix of the boot id, which is not secret. The prefix is enough for comparison. */
 export function machineId(): string | null {
   try {
-    return readFileSync("/proc/sys/kernel/random/boot_id", "utf8").slice(0, 18); // Linux alone has it
+    return readFileSync("/proc/sys/kernel/random/boot_id", "utf8").slice(0, 18); // Linux only
   } catch {
     return null;
   }
 }
 
 async function virtualBytes(): Promise<number | null> {
-  const text = await readFile("/proc/self/status", "utf8").catch(() => ""); // Linux alone has it
+  const text = await readFile("/proc/self/status", "utf8").catch(() => ""); // Linux only
   const kibibytes = /^VmSize:\s+(\d+) kB$/m.exec(text)?.[1];
   return kibibytes === undefined ? null : Number(kibibytes) * 1024;
 }
 
 async function openDescriptors(): Promise<number | null> {
   const names = await readdir("/dev/fd").catch(() => null); // missing on Windows
-  return names === null ? null : names.length - 1; // without the one that reads the list
+  return names === null ? null : names.length - 1; // minus the descriptor used to read the list
 }
 
-/** What the files in a directory take together, without those in its folders. */
+/** The total size of the files in a directory, excluding subdirectories. */
 async function filesIn(directory: string): Promise<number> {
   const names = await readdir(directory);
   const sizes = names.map(async (name) => {

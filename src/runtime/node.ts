@@ -1,4 +1,4 @@
-/** The runtime port on Node.js, compiled to JavaScript as in the npm package. */
+/** The `Runtime` implementation for Node.js, compiled to JavaScript as in the npm package. */
 import process from "node:process";
 import { openNodeSqlite } from "./node_sqlite.ts";
 import { listenNode, serveNode } from "./node_tcp.ts";

@@ -1,4 +1,4 @@
-/** The SQLite port on `node:sqlite`, for Deno and Node.js. */
+/** The SQLite adapter for `node:sqlite`, used on Deno and Node.js. */
 import process from "node:process";
 import type { DatabaseSync, StatementSync } from "node:sqlite";
 import type { SqliteDatabase, SqliteRow, SqliteParameter, SqliteStatement } from "./runtime.ts";
@@ -11,7 +11,7 @@ export function openNodeSqlite(path: string): SqliteDatabase {
 
 let loaded: typeof DatabaseSync | null = null;
 
-/** Loads SQLite without the warning of Node.js that its interface may change: what is used here is tested on each version. */
+/** Loads SQLite and suppresses Node.js's experimental warning. The parts used here are tested on each version. */
 function databaseClass(): typeof DatabaseSync {
   if (loaded !== null) return loaded;
   const warn = Object.getOwnPropertyDescriptor(process, "emitWarning");
@@ -72,7 +72,7 @@ function bindable(parameter: SqliteParameter): SqliteParameter {
   return parameter instanceof Uint8Array && parameter.length === 0 ? emptyBlob : parameter;
 }
 
-/** Runs `operation`; an error of SQLite becomes the port's, any other is a bug and passes. */
+/** Runs `operation` and translates SQLite errors to `SqliteError`. Any other error is a bug and propagates. */
 function translated<T>(operation: () => T): T {
   try {
     return operation();
@@ -82,7 +82,7 @@ function translated<T>(operation: () => T): T {
   }
 }
 
-/** SQLite's own texts of the failures that a caller distinguishes, with their codes. */
+/** SQLite's messages for the failures that callers distinguish, with their codes. */
 const codeOfText: readonly (readonly [text: string, code: number])[] = [
   ["database is locked", 5],
   ["disk I/O error", 10],
@@ -92,7 +92,7 @@ const codeOfText: readonly (readonly [text: string, code: number])[] = [
   ["file is not a database", 26],
 ];
 
-/** Deno tells the code only of failures in a step; opening, preparing and `exec` leave nothing but the text. */
+/** Deno reports a code only for failures in a step. Opening, preparing and `exec` give only the message. */
 function codeOf(error: Error): number {
   return codeOfText.find(([text]) => error.message.startsWith(text))?.[1] ?? 1;
 }

@@ -1,4 +1,4 @@
-/** The TCP of Node.js under the HTTP server. `node:http` offers no way to bound the requests that are sent ahead. */
+/** The TCP layer of Node.js for the HTTP server. `node:http` cannot limit pipelined requests. */
 import type { Socket } from "node:net";
 import { PlainClient } from "../net/http/client_connection.ts";
 import { listenForSockets } from "../net/http/node_listener.ts";
@@ -28,7 +28,7 @@ class NodeStream implements ByteStream {
     this.receiver = receiver;
     const { socket } = this;
     socket.on("data", (chunk: Buffer) => {
-      receiver.data(new Uint8Array(chunk.buffer, chunk.byteOffset, chunk.length)); // a Buffer is sliced without a copy
+      receiver.data(new Uint8Array(chunk.buffer, chunk.byteOffset, chunk.length)); // a Buffer's slice() does not copy
     });
     socket.on("end", () => {
       receiver.ended();
@@ -40,7 +40,8 @@ class NodeStream implements ByteStream {
   }
 
   write(bytes: Uint8Array): void {
-    if (this.socket.writable) this.socket.write(new Uint8Array(bytes), this.onWritten); // it keeps what does not leave at once
+    // Copy, because the socket retains unsent data.
+    if (this.socket.writable) this.socket.write(new Uint8Array(bytes), this.onWritten);
   }
 
   get bufferedBytes(): number {

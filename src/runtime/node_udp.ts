@@ -8,14 +8,15 @@ export function openNodeUdp({ hostname, port, receive, onTooLarge }: UdpOptions)
   const isIpv6 = isIPv6(hostname);
   const socket = createSocket(isIpv6 ? "udp6" : "udp4");
   let isClosed = false;
-  /** Datagrams that the system has not taken yet: a socket that is closed would forget them. */
+  /** Datagrams that the kernel has not yet accepted. Closing the socket would drop them. */
   let leaving = 0;
   const onLeft = (): void => {
     if (--leaving === 0 && isClosed) socket.close();
   };
   const { promise, resolve, reject } = Promise.withResolvers<UdpSocket>();
   socket.on("error", (error) => {
-    reject(portError(error, { hostname, port })); // once it is bound: what an earlier datagram met
+    // After binding, this is an earlier datagram's error and has no effect.
+    reject(portError(error, { hostname, port }));
   });
   socket.on("message", (datagram) => {
     if (isClosed) return;
@@ -23,7 +24,7 @@ export function openNodeUdp({ hostname, port, receive, onTooLarge }: UdpOptions)
       receive(new Uint8Array(datagram.buffer, datagram.byteOffset, datagram.length));
     } catch (error) {
       queueMicrotask(() => {
-        throw error; // as uncaught; Deno would make an event of it that is for errors of the socket
+        throw error; // report as uncaught; Deno would turn it into a socket error event
       });
     }
   });

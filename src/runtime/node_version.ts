@@ -1,9 +1,9 @@
-/** Which versions of Node.js can run more than clients. Loads nothing that older ones lack. */
+/** Checks whether this Node.js version can run more than a client. Imports nothing that older versions lack. */
 import { isBuiltin } from "node:module";
 import process from "node:process";
 import { ProaError } from "../lib/errors.ts";
 
-/** Throws a `ProaError` that says what to install, where this Node.js comes without SQLite. */
+/** Throws a `ProaError` that says what to install if this Node.js has no SQLite. */
 export function requireSqlite(): void {
   if (isBuiltin("node:sqlite")) return;
   throw new ProaError(

@@ -1,13 +1,13 @@
 /**
- * The WebSocket of a client on Node.js: that of the package `ws`, because Node.js 20 has none, and that of later versions
- * refuses the ports that browsers refuse. The package is loaded with the first connection.
+ * The client WebSocket on Node.js, based on the `ws` package. Node.js 20 has no WebSocket, and that of later versions
+ * rejects the ports that browsers block. The package is loaded on the first connection.
  */
 import type { WebSocket } from "ws";
 import type { ClientMaterial } from "../net/tls/credentials.ts";
 
 type Handler<E> = ((event: E) => void) | null;
 
-/** What a client uses of a WebSocket. */
+/** The subset of the WebSocket interface that a client uses. */
 export class NodeWebSocket {
   onopen: Handler<unknown> = null;
   onmessage: Handler<{ readonly data: unknown }> = null;
@@ -24,7 +24,7 @@ export class NodeWebSocket {
   }
 
   send(bytes: Uint8Array): void {
-    // Whoever sends writes into the same memory again, and the socket may keep what the system does not take at once.
+    // Copy, because the caller reuses its buffer and the socket may retain unsent data.
     this.socket?.send(new Uint8Array(bytes), { binary: true });
   }
 

@@ -1,3 +1,3 @@
-/** Whether this is Node.js itself: Bun and Deno say so, too, and name themselves beside it. */
+/** Whether this is really Node.js. Bun and Deno also report a Node.js version, but define their own globals. */
 export const onNode =
   typeof process === "object" && "node" in process.versions && !("Bun" in globalThis) && !("Deno" in globalThis);

@@ -1,40 +1,48 @@
-/** The port to the JavaScript runtime: what Bun, Deno and Node.js do differently, and nothing that they share. */
+/** The interface to the JavaScript runtime. Covers only what Bun, Deno and Node.js do differently. */
 import type { Listen } from "../net/http/stream.ts";
 import type { HttpServer, ServeOptions } from "../net/http/types.ts";
 import type { SocketFunctions } from "./unix_datagram.ts";
 
-/** How freely a node uses memory: what makes it fast under load, or as little as it can do with. */
+/** Whether a node is tuned for speed under load or for minimal memory use. */
 export type MemoryUse = "normal" | "small";
 
 export interface Runtime {
   readonly name: "bun" | "deno" | "node";
   readonly version: string;
-  /** The command that runs this very program again, without arguments: the compiled binary, or a runtime and its entry file. */
+  /**
+   * The command that runs this program again, without arguments: the compiled binary, or a runtime and its entry file.
+   */
   readonly self: readonly string[];
-  /** Makes this process fit to serve for long. May begin the whole program anew, once, as the same process: call it before anything is opened or written. */
+  /**
+   * Tunes this process for long-running service. May re-execute the program once in the same process, so call it before
+   * opening or writing anything.
+   */
   prepareToServe(memory?: MemoryUse): void;
-  /** Variables for the environment of a node that this process starts: with them it does not begin anew. */
+  /** Environment variables for a node that this process starts, so that the node need not re-execute itself. */
   readonly nodeEnvironment: Readonly<Record<string, string>>;
   /** Opens (and creates) a SQLite database. Throws {@link SqliteError}. */
   openSqlite(path: string): SqliteDatabase;
   /** Listens for HTTP and WebSocket. Throws a `ProaError` with PORT_BUSY when the port is taken. */
   serve(options: ServeOptions): HttpServer;
-  /** Listens for plain TCP connections. Throws as the runtime does; `listenWithTls` does the same for those with TLS. */
+  /** Listens for plain TCP connections, and throws the runtime's own errors. `listenWithTls` is the TLS equivalent. */
   listen: Listen;
   /** Opens a UDP port. Rejects with a `ProaError` with PORT_BUSY when the port is taken. */
   openUdp(options: UdpOptions): Promise<UdpSocket>;
-  /** What sends datagrams to Unix sockets, by `unix_datagram.ts`. Rejects where the system has no such library. */
+  /** Loads the C functions with which `unix_datagram.ts` sends datagrams. Rejects if the library is unavailable. */
   openSocketFunctions(): Promise<SocketFunctions>;
 }
 
 export interface UdpOptions {
-  /** An address, or a name for one, of this machine. */
+  /** A local address or host name. */
   readonly hostname: string;
-  /** 0 lets the system choose; {@link UdpSocket.port} tells. */
+  /** 0 lets the system choose; see {@link UdpSocket.port}. */
   readonly port: number;
-  /** Called for every datagram, from any sender. The bytes are the callee's. What it throws is uncaught, and no error of the socket. */
+  /**
+   * Called for every datagram, from any sender. The callee owns the bytes. An exception is reported as uncaught, not as
+   * a socket error.
+   */
   readonly receive: (datagram: Uint8Array) => void;
-  /** Told of each packet that the system refuses to send because it is too large, during {@link UdpSocket.send} or later. */
+  /** Called for each packet that the system rejects as too large, during {@link UdpSocket.send} or later. */
   readonly onTooLarge?: (packet: UdpPacket) => void;
 }
 
@@ -52,16 +60,16 @@ export interface UdpPacket {
 
 export interface UdpSocket {
   readonly port: number;
-  /** Whether it speaks IPv6; then IPv4 addresses have to be written as `::ffff:10.0.0.1`. */
+  /** Whether this is an IPv6 socket. IPv4 addresses must then be written as `::ffff:10.0.0.1`. */
   readonly isIpv6: boolean;
-  /** Those that the system does not take are lost, and hold back no others. Never throws. */
+  /** Packets that the system does not accept are dropped without blocking the others. Never throws. */
   send(packets: readonly UdpPacket[]): void;
   close(): void;
 }
 
-/** A cell as SQLite keeps it. Blobs are `Uint8Array`; the caller owns what it is given. */
+/** A value stored in SQLite. Blobs are `Uint8Array`s, owned by the caller. */
 export type SqliteValue = string | number | Uint8Array | null;
-/** What a statement takes: integers beyond those of JavaScript, too, which no row gives back. */
+/** A statement parameter. May also be a bigint, which rows never return. */
 export type SqliteParameter = SqliteValue | bigint;
 export type SqliteRow = Readonly<Record<string, SqliteValue>>;
 

@@ -1,13 +1,16 @@
-/** Measures how long the disk under a directory takes to make a small write durable, which every acknowledged write waits for. */
+/** Measures the fsync latency of the disk under a directory. Every acknowledged write waits for such a sync. */
 import { open, rm } from "node:fs/promises";
 import { join } from "node:path";
 
 const writesMax = 9;
-/** Enough for one write, however slow the disk: what takes longer is slow enough to know. Milliseconds. */
+/** The time budget. At least one write is measured; a disk that exceeds the budget is evidently slow. Milliseconds. */
 const measuringMs = 400;
 const bytes = new Uint8Array(4096).fill(0x2e);
 
-/** What the quickest of a few writes takes, in milliseconds: the others also waited for what else the machine had to do. Rejects with what the system says. */
+/**
+ * The fastest of a few writes, in milliseconds; slower ones include other load on the machine. Rejects with the system
+ * error.
+ */
 export async function syncTime(directory: string): Promise<number> {
   const path = join(directory, `.sync-time-${process.pid}`);
   const file = await open(path, "w", 0o600);

@@ -1,16 +1,16 @@
-/** The clock of the machine, for real nodes and clients: milliseconds since this process began, and the event loop's timers. */
+/** The system clock, for real nodes and clients: milliseconds since process start, and the event loop's timers. */
 import { clearTimeout, setImmediate, setTimeout } from "node:timers";
 
-/** The longest wait that a timer of the runtimes takes; longer ones would fire at once. Milliseconds. */
+/** The maximum timer delay of the runtimes. A longer timer would fire immediately. Milliseconds. */
 const timerMsMax = 0x7fff_ffff;
 
-/** Keeps the contract of the `Clock` of src/node. */
+/** Implements the `Clock` interface of src/replica. */
 export const systemClock = {
   now: (): number => performance.now(),
   at(deadline: number, callback: () => void): () => void {
     const fire = (): void => {
       if (performance.now() >= deadline) callback();
-      else timer = setTimeout(fire, waitMs(deadline)); // it came early, as timers may by a fraction of a millisecond
+      else timer = setTimeout(fire, waitMs(deadline)); // timers may fire a fraction of a millisecond early
     };
     let timer = setTimeout(fire, waitMs(deadline));
     return () => {
@@ -26,12 +26,12 @@ function waitMs(deadline: number): number {
   return Math.min(timerMsMax, Math.max(0, Math.ceil(deadline - performance.now())));
 }
 
-/** How far the time of day may be from where it would be if nothing had set it. Milliseconds. */
+/** How far the wall clock may deviate from the monotonic clock before the offset is recomputed. Milliseconds. */
 const driftMsMax = 20;
 
 let startedAt = performance.timeOrigin;
 
-/** The time of day in milliseconds since 1970, with a fraction: two events within a millisecond keep their order. */
+/** Wall time in fractional milliseconds since 1970, so that events within one millisecond keep their order. */
 export function timeOfDay(): number {
   const now = performance.now();
   const rough = Date.now();

@@ -1,6 +1,8 @@
-/** Sends single datagrams to a Unix socket, which no runtime can by itself: Bun and Deno call the C library. Linux alone. */
+/**
+ * Sends single datagrams to a Unix socket. No runtime supports this, so Bun and Deno call the C library. Linux only.
+ */
 
-/** The functions of the C library, with its own arguments. A result below zero is a failure. */
+/** The C library's functions, with their native arguments. A negative result is a failure. */
 export interface SocketFunctions {
   socket(domain: number, type: number, protocol: number): number;
   sendto(
@@ -14,18 +16,18 @@ export interface SocketFunctions {
   close(descriptor: number): number;
 }
 
-/** Where both runtimes find it. */
+/** The library that both runtimes load. */
 export const libraryName = "libc.so.6";
 
 const unixDomain = 1;
 const datagram = 2;
 const closeOnExec = 0o2000000;
-/** Neither waits for a reader that is slow, nor is ended where there is none. */
+/** MSG_DONTWAIT | MSG_NOSIGNAL: do not block on a slow reader, and raise no signal if there is no reader. */
 const flags = 0x40 | 0x4000;
-/** The longest path, with the zero after it. Bytes. */
+/** The longest path, including the terminating zero. Bytes. */
 const pathBytesMax = 108;
 
-/** Whether the system took the datagram. `path` begins with `@` for a name in the abstract namespace. */
+/** Returns whether the kernel accepted the datagram. `path` starts with `@` for a name in the abstract namespace. */
 export function sendDatagram(system: SocketFunctions, path: string, text: string): boolean {
   const address = addressOf(path);
   if (address === null) return false;

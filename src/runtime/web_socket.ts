@@ -1,7 +1,6 @@
 /**
- * A WebSocket of a client to a node, without a detour: Bun never sends one through a proxy, Deno does where the environment
- * names one (`HTTP_PROXY`), unless it is told the socket to use; with TLS it takes no such word, and obeys `HTTPS_PROXY`.
- * Node.js has one of ours.
+ * A direct WebSocket from a client to a node. Bun never uses a proxy. Deno honors `HTTP_PROXY` unless it is given the
+ * socket to use; with TLS it has no such option and honors `HTTPS_PROXY`. On Node.js, our own adapter is used.
  */
 import type { ClientMaterial } from "../net/tls/credentials.ts";
 import { onNode } from "./on_node.ts";
@@ -16,13 +15,13 @@ type DenoClientOptions =
   | { readonly proxy: { readonly transport: "tcp"; readonly hostname: string; readonly port: number } }
   | { readonly caCerts?: readonly string[]; readonly cert?: string; readonly key?: string };
 
-/** Both runtimes take more than the URL, each in its own form. */
+/** Both runtimes accept options after the URL, each in its own format. */
 type OptionedSocket = new (url: string, options: object) => WebSocket;
 
 export interface WebSocketOptions {
-  /** Speaks TLS, with these certificates; null: it does not. */
+  /** The certificates for TLS; null for a plain connection. */
   readonly tls?: ClientMaterial | null;
-  /** What the handshake carries besides. */
+  /** Additional headers for the handshake. */
   readonly headers?: Readonly<Record<string, string>>;
 }
 
@@ -33,9 +32,10 @@ export function openWebSocket(
   { tls = null, headers = {} }: WebSocketOptions = {},
 ): WebSocket {
   const url = `${tls === null ? "ws" : "wss"}://${endpoint}${path}`;
-  if (onNode) return new NodeWebSocket(url, { ...tls, headers }) as unknown as WebSocket; // it has what a client uses
+  // Implements what a client uses.
+  if (onNode) return new NodeWebSocket(url, { ...tls, headers }) as unknown as WebSocket;
   const Socket = WebSocket as unknown as OptionedSocket;
-  // What compression Bun offers the node declines.
+  // The node declines the compression that Bun offers.
   if (!("Deno" in globalThis)) return new Socket(url, { headers, ...(tls !== null && { tls: { ...tls } }) });
   const deno = (globalThis as unknown as { readonly Deno: DenoClients }).Deno;
   const client = deno.createHttpClient(tls === null ? directTo(url) : trusting(tls));
