@@ -1,6 +1,6 @@
 /** The executable under the name etcd, used by etcdctl and curl. */
 import { expect, test } from "bun:test";
-import { mkdirSync, readdirSync, writeFileSync } from "node:fs";
+import { mkdirSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { EtcdClient } from "../etcd/etcd_cluster.ts";
 import { opPut, put, txn } from "../etcd/kv_calls.ts";
 import { proa, proaAsEtcd, type Site, withSite } from "../helpers/etcd_site.ts";
@@ -171,6 +171,36 @@ siteTest("settings that cannot be honoured are refused before anything is create
   for (const [flags = "", message = ""] of refusals)
     expect((await site.attempt(proaAsEtcd, ...site.flags(1, [1]), ...flags.split(" "))).stderr).toContain(message);
   expect(readdirSync(site.directory)).not.toContain("m1");
+});
+
+siteTest("etcd cannot start an empty member on proa's data", async (site) => {
+  await site.startCluster(proaAsEtcd, [1]);
+  await site.stop("m1");
+  const createEtcdData = (): unknown => mkdirSync(site.path("m1/member/snap"), { recursive: true });
+  expect(createEtcdData).toThrow("ENOTDIR");
+
+  // A restored directory has no such protection until its first start.
+  rmSync(site.path("m1/member"));
+  createEtcdData();
+  expect((await site.attempt(proaAsEtcd, ...site.flags(1, [1]))).stderr).toContain("data of both proa and etcd");
+});
+
+siteTest("a member that lost its data is refused, and a removed member exits", async (site) => {
+  const members = [1, 2, 3];
+  await site.startCluster(proaAsEtcd, members);
+  await site.stop("m3");
+  rmSync(site.path("m3"), { recursive: true });
+  // With another token the member computes another cluster ID, as it does in every restored cluster.
+  const { stderr } = await site.attempt(proaAsEtcd, ...site.flags(3, members), "--initial-cluster-token=other");
+  expect(stderr).toContain("etcdctl member remove 3");
+  expect(readdirSync(site.directory)).not.toContain("m3");
+
+  for (const member of [1, 2]) await site.untilHealthy(member);
+  await site.etcdctl(1, "member", "remove", "3");
+  expect(await site.etcdctl(2, "member", "remove", "2")).toContain("removed");
+  await until("the member exits", () => Promise.resolve(site.children.get("m2")?.exitCode === 0));
+  expect(site.log("m2")).toContain("has left the cluster");
+  await site.untilHealthy(1);
 });
 
 siteTest("every member lists an alarm from its activation to its deactivation", async (site) => {

@@ -1,6 +1,8 @@
 /** Decides how a member with an empty data directory enters its cluster. */
 import { createHash } from "node:crypto";
+import { HttpClient } from "../../../src/client/http/client.ts";
 import { setProcessSecurity } from "../../../src/client/security.ts";
+import { ProaError } from "../../../src/lib/errors.ts";
 import { serviceAddresses } from "../../../src/lib/member_url.ts";
 import { sleep } from "../../../src/lib/sleep.ts";
 import { formatHostPort, formatServers } from "../../../src/local/server_list.ts";
@@ -8,6 +10,7 @@ import type { NodeTlsSettings } from "../../../src/net/tls/node_tls.ts";
 import type { NodeSettingValues } from "../../config/node_settings.ts";
 import type { Environment } from "../../context.ts";
 import { choice } from "../../parser/values.ts";
+import { statusOf } from "../node/join.ts";
 import { type EtcdFlags, usage } from "./flags.ts";
 import { type InitialCluster, initialClusterOf, nameOf } from "./initial_cluster.ts";
 import { checkPeerHost } from "./security.ts";
@@ -18,6 +21,8 @@ export interface Entry extends Partial<Pick<NodeSettingValues, "id" | "servers" 
 
 /** The member that answers may not have applied `member add` yet. */
 const lookup = { attempts: 5, pauseMs: 300 };
+/** How long a member of a new cluster waits to learn whether the cluster already runs. Milliseconds. */
+const surveyMs = 3000;
 
 export async function entryOf(flags: EtcdFlags, tls: NodeTlsSettings | null, env: Environment): Promise<Entry> {
   for (const name of ["discovery", "discovery-srv", "discovery-endpoints", "discovery-token"])
@@ -26,29 +31,57 @@ export async function entryOf(flags: EtcdFlags, tls: NodeTlsSettings | null, env
   const cluster = initialClusterOf(flags, env);
   const { self, servers, token } = cluster;
   if (tls !== null && servers.length > 1) checkPeerHost(tls, self.replicate.host);
-  if (flags.get("initial-cluster-state", choice("new", "existing")) !== "existing") {
-    const hash = createHash("sha256").update(`${token}\n${formatServers(servers)}`);
-    return { id: self.id, servers, clusterId: hash.digest("hex").slice(0, 32) };
-  }
-  if (servers.length === 1) throw usage("--initial-cluster-state existing requires other members in --initial-cluster");
-  if (tls !== null) {
+  if (tls !== null && servers.length > 1) {
     const { secureNode } = await import("../../../src/server/secure_node.ts");
     setProcessSecurity(secureNode(tls, { log: () => undefined }).service.security);
   }
-  const { statusOf } = await import("../node/join.ts");
-  const join = endpointsOf(cluster);
+  const keyFile = env["PROA_CLUSTER_KEY_FILE"];
   const address = formatHostPort(self.replicate);
   const add = `etcdctl member add ${nameOf(flags)} --peer-urls ${flags.text("initial-advertise-peer-urls") ?? "URL"}`;
+  const replace = (id: number): string => `run etcdctl member remove ${id.toString(16)}, then ${add}`;
+  if (flags.get("initial-cluster-state", choice("new", "existing")) !== "existing") {
+    const hash = createHash("sha256").update(`${token}\n${formatServers(servers)}`);
+    const clusterId = hash.digest("hex").slice(0, 32);
+    const running = await statusIfRunning(cluster, keyFile);
+    const id = running === null || running.cluster_id === clusterId ? undefined : idAt(address, running);
+    if (id === undefined) return { id: self.id, servers, clusterId };
+    throw usage(
+      `The data directory is empty, but ${address} is a member of a running cluster that was restored or created with other --initial-* flags`,
+      `restore the snapshot or use the flags of the other members; if the data is lost, ${replace(id)}`,
+    );
+  }
+  if (servers.length === 1) throw usage("--initial-cluster-state existing requires other members in --initial-cluster");
+  const join = endpointsOf(cluster);
   for (let attempt = 1; ; attempt++) {
-    const { members, servers: current } = await statusOf(join, env["PROA_CLUSTER_KEY_FILE"]);
-    const { id } = current.findLast(({ replicate }) => replicate.toLowerCase() === address) ?? {};
-    if (id !== undefined && ![...members.voters, ...members.retired].includes(id)) return { id, join };
+    const status = await statusOf(join, keyFile);
+    const id = idAt(address, status);
+    if (id !== undefined && !status.members.voters.includes(id)) return { id, join };
     if (attempt < lookup.attempts) await sleep(lookup.pauseMs);
     else if (id === undefined) throw usage(`The cluster has no member with the peer address ${address}`, `run ${add}`);
-    else {
-      const hint = `run etcdctl member remove ${id.toString(16)}, then ${add}`;
-      throw usage(`The member at ${address} has run before, but its data directory is empty`, hint);
-    }
+    else throw usage(`The member at ${address} has run before, but its data directory is empty`, replace(id));
+  }
+}
+
+type Status = Awaited<ReturnType<typeof statusOf>>;
+
+/** The current member with this peer address. */
+function idAt(address: string, { servers, members }: Status): number | undefined {
+  return servers.findLast(({ id, replicate }) => replicate.toLowerCase() === address && !members.retired.includes(id))
+    ?.id;
+}
+
+/** Asks the other members once, so that the first member of a new cluster starts without delay. */
+async function statusIfRunning({ self, servers }: InitialCluster, keyFile: string | undefined): Promise<Status | null> {
+  const endpoints = servers.filter((server) => server !== self).map(({ service }) => formatHostPort(service));
+  if (endpoints.length === 0) return null;
+  const client = new HttpClient({ endpoints, deadline: performance.now() + surveyMs, trace: () => undefined });
+  try {
+    const results = await client.askEach(endpoints, { method: "GET", path: "/livez" }, surveyMs / 2);
+    const running = results.filter(({ kind }) => kind === "answered").map(({ endpoint }) => endpoint);
+    return running.length === 0 ? null : await statusOf(running, keyFile, surveyMs);
+  } catch (error) {
+    if (error instanceof ProaError) return null; // The peer connections report a wrong certificate or key.
+    throw error;
   }
 }
 

@@ -7,7 +7,7 @@ import type { NodeTlsSettings } from "../../../src/net/tls/node_tls.ts";
 import type { Node } from "../../../src/node/mod.ts";
 import { parseAddress } from "../../../src/server/addresses.ts";
 import type { EtcdListenAddress } from "../../../src/server/settings.ts";
-import { hasIdentity, refuseEtcdDirectory } from "../../../src/storage/mod.ts";
+import { hasIdentity } from "../../../src/storage/mod.ts";
 import type { NodeSettingValues } from "../../config/node_settings.ts";
 import { sourcedSettings } from "../../config/resolve.ts";
 import type { Context, Environment } from "../../context.ts";
@@ -15,6 +15,7 @@ import { out } from "../../output/output.ts";
 import { productVersion } from "../../version.ts";
 import type { Variant } from "../node/run.ts";
 import { startNodeWith } from "../node/start.ts";
+import { lockOutEtcd, refuseEtcdData } from "./data_directory.ts";
 import { type EtcdFlags, usage } from "./flags.ts";
 import { dataDirectoryOf, nameOf } from "./initial_cluster.ts";
 import { entryOf } from "./membership.ts";
@@ -39,7 +40,7 @@ export async function startAsEtcd(argv: readonly string[], context: Context): Pr
     return;
   }
   const data = dataDirectoryOf(flags);
-  refuseEtcdDirectory(data);
+  refuseEtcdData(data);
   refuseUnsupported(flags);
   const ports = await portsOf(flags, context.env);
   const settings = { ...tuningOf(flags), ...networkOf(flags, ports), data };
@@ -141,10 +142,23 @@ function variantOf(flags: EtcdFlags, { listeners, clientTls, peerTls }: Ports, c
       };
     },
     async beforeListening(node) {
+      lockOutEtcd(dataDirectoryOf(flags));
+      stopWhenRemoved(node);
       followAdvertisedUrl(node, flags.list("initial-advertise-peer-urls", memberUrl));
       await selfSign?.();
     },
   };
+}
+
+/** As etcd does. While a removed member accepts connections, clients keep sending it writes that fail. */
+function stopWhenRemoved(node: Node): void {
+  const check = (): void => {
+    if (!node.view(0).removed) return;
+    stopListening();
+    process.kill(process.pid, "SIGTERM");
+  };
+  const stopListening = node.onChange(check);
+  check();
 }
 
 /** After `member update`, the other members switch to the new address once this node reports it as its own. */
