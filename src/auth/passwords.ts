@@ -15,6 +15,9 @@ export interface Cost {
   readonly p: number;
 }
 
+/** Characters. Normalization runs on the event loop, and takes quadratic time for a run of combining marks. */
+export const passwordLengthMax = 1024;
+
 /** Takes about 60 ms and 32 MiB. */
 const usualCost: Cost = { log2N: 15, r: 8, p: 1 };
 const version = 1;
@@ -35,6 +38,7 @@ export async function digestOf(password: string, cost = usualCost): Promise<Uint
 export async function isPassword(password: string, digest: Uint8Array): Promise<boolean> {
   const text = Buffer.from(digest).toString("latin1");
   if (bcryptHash.test(text)) return matchesBcrypt(password, text);
+  if (password.length > passwordLengthMax) return isPassword("", new Uint8Array(0));
   const [found, log2N = 0, r = 0, p = 0] = digest;
   // Older builds stored any parameters. A digest with invalid or excessive ones matches no password.
   const isAffordable = log2N >= 1 && log2N <= usualCost.log2N && r === usualCost.r && p === usualCost.p;

@@ -1,6 +1,6 @@
 /** The operations on users, roles and authentication. Passwords leave this module only as digests. */
 import { randomBytes } from "node:crypto";
-import { digestOf } from "../../auth/passwords.ts";
+import { digestOf, passwordLengthMax } from "../../auth/passwords.ts";
 import { rootRole, type Rules, type User } from "../../auth/rules.ts";
 import { ByteWriter } from "../../lib/byte_writer.ts";
 import { invalidRequest, ProaError } from "../../lib/errors.ts";
@@ -22,9 +22,6 @@ import { ownCaller } from "./access.ts";
 import { wrongPassword } from "./access_errors.ts";
 import { usersEvent } from "./audit_events.ts";
 import { Caller } from "./caller.ts";
-
-/** Longer passwords are no safer, and take a node time. Characters. */
-const passwordLengthMax = 1024;
 
 /** Applies all changes or none. Users may change their own password; everything else needs the role root. */
 export const changeRules = operation<readonly RulesChange[], CommandResult>({
