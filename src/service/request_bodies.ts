@@ -17,8 +17,8 @@ export interface BodyRequest {
 export class BodyReceiver {
   private readonly clock: Clock;
   private readonly limits: ServiceLimits;
-  /** What bodies that are being received may grow to, together. */
-  private reservedBytes = 0;
+  /** The bytes that have arrived of all incomplete bodies. A declared length costs the client nothing, so it does not count. */
+  private heldBytes = 0;
 
   constructor(clock: Clock, limits: ServiceLimits) {
     this.clock = clock;
@@ -28,17 +28,27 @@ export class BodyReceiver {
   /** The whole body, which the caller owns. Throws TOO_LARGE, OVERLOADED, or INVALID_REQUEST where it does not arrive, or is not the whole as it is. */
   async receive(request: ServerRequest, wanted: BodyRequest): Promise<Uint8Array> {
     refuseCoded(request, wanted);
-    const declared = request.headers.get("content-length");
-    const bytes = declared === null ? wanted.bytesMax : Number(declared);
-    if (bytes > wanted.bytesMax) throw tooLarge(wanted, `${bytes} bytes`);
+    const declared = Number(request.headers.get("content-length"));
+    if (declared > wanted.bytesMax) throw tooLarge(wanted, `${declared} bytes`);
     const { body } = request;
-    if (body === null) return new Uint8Array(0);
-    if (this.reservedBytes + bytes > this.limits.receivingBytesMax) throw overloaded(wanted);
-    this.reservedBytes += bytes;
+    return body === null ? new Uint8Array(0) : this.beforeDeadline(this.read(body, wanted), wanted);
+  }
+
+  /** After a timeout this ends with the response, when the server abandons the body. */
+  private async read(body: AsyncIterable<Uint8Array>, wanted: BodyRequest): Promise<Uint8Array> {
+    const chunks: Uint8Array[] = [];
+    let length = 0;
     try {
-      return await this.beforeDeadline(readStream(body, wanted), wanted);
+      for await (const chunk of body) {
+        length += chunk.length;
+        this.heldBytes += chunk.length;
+        if (length > wanted.bytesMax) throw tooLarge(wanted, `more than ${wanted.bytesMax} bytes`);
+        if (this.heldBytes > this.limits.receivingBytesMax) throw overloaded(wanted);
+        chunks.push(chunk);
+      }
+      return new Uint8Array(Buffer.concat(chunks, length));
     } finally {
-      this.reservedBytes -= bytes;
+      this.heldBytes -= length;
     }
   }
 
@@ -70,17 +80,6 @@ function refuseCoded({ headers }: ServerRequest, { action, what }: BodyRequest):
     throw invalidRequest(action, `${what} has the content coding ${coding}`, "send it without Content-Encoding");
   if (headers.has("content-range"))
     throw invalidRequest(action, `${what} is only a part`, "send all of it, without Content-Range");
-}
-
-async function readStream(stream: AsyncIterable<Uint8Array>, wanted: BodyRequest): Promise<Uint8Array> {
-  const chunks: Uint8Array[] = [];
-  let length = 0;
-  for await (const chunk of stream) {
-    length += chunk.length;
-    if (length > wanted.bytesMax) throw tooLarge(wanted, `more than ${wanted.bytesMax} bytes`);
-    chunks.push(chunk);
-  }
-  return new Uint8Array(Buffer.concat(chunks, length));
 }
 
 function tooLarge(wanted: BodyRequest, size: string): ProaError {

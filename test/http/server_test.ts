@@ -9,6 +9,7 @@ import type { HttpServer, ServeOptions } from "../../src/net/http/types.ts";
 import { expectFields } from "../api/expect_fields.ts";
 import { sendRaw } from "../api/raw_client.ts";
 import { errorOf, serve, until, withCluster } from "../api/service_cluster.ts";
+import { RawClient } from "./wire_bytes.ts";
 
 const utf8 = new TextEncoder();
 
@@ -152,7 +153,7 @@ test("a body that does not arrive is refused in time, and bodies share a bounded
       const { port } = cluster.one.service;
       const head =
         "PUT /v1/kv/k HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\nX-Proa-Timeout-Ms: 150\r\nContent-Length: 600";
-      const sendSlowly = (): Promise<string> => sendRaw(port, utf8.encode(`${head}\r\n\r\nabc`));
+      const sendSlowly = (): Promise<string> => sendRaw(port, utf8.encode(`${head}\r\n\r\n${"a".repeat(599)}`));
       let slow = sendSlowly();
       const put = (): Promise<Response> =>
         fetch(`${cluster.one.url}/v1/kv/other`, { method: "PUT", body: new Uint8Array(600) });
@@ -166,6 +167,21 @@ test("a body that does not arrive is refused in time, and bodies share a bounded
       expectFields(await errorOf(refused), { code: "OVERLOADED", applied: "no" });
       expect(await slow).toContain("Cannot put: the value did not arrive in time");
       expect((await put()).status).toBe(200);
+    },
+    { receivingBytesMax: 1000 },
+  ));
+
+test("a body that is only declared takes no room from other bodies", () =>
+  withCluster(
+    1,
+    async (cluster) => {
+      const { url, service } = await cluster.leader();
+      const head = "PUT /v1/kv/k HTTP/1.1\r\nExpect: 100-continue\r\nContent-Length: 600\r\n\r\n";
+      const silent = await new RawClient(service.port).send(head);
+      await silent.read("100 Continue");
+      const response = await fetch(`${url}/v1/kv/other`, { method: "PUT", body: new Uint8Array(600) });
+      silent.socket.destroy();
+      expect(response.status).toBe(200);
     },
     { receivingBytesMax: 1000 },
   ));
