@@ -61,7 +61,10 @@ export function newConnectionLimit(options: ConnectionLimitOptions): ConnectionL
     slow.closed++;
     if (clock.now() < slow.loggedAt + quietMs) return;
     slow.loggedAt = clock.now();
-    logger.log("warn", "closing slow clients", { closed: slow.closed, reason: "too much output is unread" });
+    logger.log("warn", "closing slow clients", {
+      closed: slow.closed,
+      reason: "too much output is unread, or too many messages are incomplete",
+    });
   }, outputLimitsFor(options.memoryLimitBytes));
   return {
     output,

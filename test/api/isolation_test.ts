@@ -21,6 +21,7 @@ import {
   writeTxn,
   writeTxnQuery,
 } from "../../src/wire/mod.ts";
+import { bigEndian, concat, handshake, RawClient, webSocketFrame } from "../http/wire_bytes.ts";
 import { type ClusterNode, withCluster } from "./service_cluster.ts";
 import { basic, enableUsers, errorIn, passwords, send } from "./users.ts";
 
@@ -251,3 +252,24 @@ test("repeating a large stored response in one frame does not multiply it withou
     );
     expect(bytes >> 20).toBe(63);
   }));
+
+test("a password beyond the length limit is wrong without being normalized", async () => {
+  const cost = { log2N: 4, r: 8, p: 1 };
+  const longest = "a".repeat(1024);
+  expect(await isPassword(longest, await digestOf(longest, cost))).toBe(true);
+  expect(await isPassword(`${longest}a`, await digestOf(`${longest}a`, cost))).toBe(false);
+});
+
+for (const [what, group] of Object.entries({ "without credentials": 0, "for an unknown space": 77 }))
+  test(`frames ${what} pause their connection while they wait for the newest policy`, () =>
+    withUsers(async ({ service }) => {
+      const header = concat([1, 2, 0, 0], ...[1, group, 5000, 1].map((field) => bigEndian(field, 4)));
+      const body = written((writer) => writeGet(writer, keyBytes("a")));
+      const frames = Array<Buffer>(400).fill(webSocketFrame(0x82, concat(header, body)));
+      const client = await new RawClient(service.port).send(
+        concat(handshake(), ...frames, webSocketFrame(0x89, "last")),
+      );
+      const received = await client.read("\x8a\x04last");
+      client.socket.destroy();
+      expect(received.slice(0, received.indexOf("\x8a\x04last"))).toContain("UNAUTHORIZED");
+    }));

@@ -1,9 +1,12 @@
-/** Limits the sum of the output that waits for clients. Each protocol limits only its own connection. */
+/**
+ * Limits the memory that waits for clients: unsent output, and incomplete WebSocket messages. Each protocol limits only
+ * its own connection.
+ */
 import { contained } from "./failure_boundary.ts";
 import { defaultOutputLimits, type OutputLimits } from "./limits.ts";
 
 export interface OutputHolder {
-  /** Grows whenever the client reads. */
+  /** Changes whenever the client makes progress. */
   readonly sentBytes: number;
   destroy(): void;
 }
@@ -70,6 +73,7 @@ export class OutputBudget {
     for (const [holder, backlog] of candidates.sort(([, a], [, b]) => b.bytes - a.bytes).slice(0, -1)) {
       if (bytes <= bytesMax) return;
       bytes -= backlog.bytes;
+      if (!this.backlogs.has(holder)) continue; // its connection was closed for its other backlog
       holder.destroy();
       this.onClosed();
     }

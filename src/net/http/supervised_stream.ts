@@ -17,6 +17,8 @@ export class SupervisedStream implements ByteStream, StreamReceiver {
   /** How much had left at the last sweep, and when a sweep last saw progress. */
   private sweptBytes = 0;
   private progressAt = performance.now();
+  /** Charged separately, so that sending does not count as progress in reading. */
+  private readonly incomplete = { sentBytes: 0, destroy: (): void => this.destroy() };
 
   constructor(
     private readonly socket: ByteStream,
@@ -39,6 +41,14 @@ export class SupervisedStream implements ByteStream, StreamReceiver {
     if (bytes === this.queuedBytes) return;
     this.queuedBytes = bytes;
     this.charge();
+  }
+
+  /** Declares how many bytes the protocol holds of a message that the client has not finished. */
+  setIncompleteBytes(bytes: number): void {
+    const held = this.isClosed ? 0 : bytes;
+    if (held === this.incomplete.sentBytes) return;
+    this.incomplete.sentBytes = held;
+    this.budget.update(this.incomplete, held);
   }
 
   write(bytes: Uint8Array): void {
@@ -101,6 +111,7 @@ export class SupervisedStream implements ByteStream, StreamReceiver {
     if (this.isClosed) return;
     this.isClosed = true;
     this.charge();
+    this.setIncompleteBytes(0);
     this.guard(() => this.receiver?.closed());
   }
 

@@ -92,9 +92,9 @@ export interface ServerWebSocket {
   send(data: Uint8Array<ArrayBuffer>): void;
   /** Bytes handed to `send` that the peer has not taken yet. */
   readonly bufferedBytes: number;
-  /** Stops and restarts the delivery of messages. Delivery also stops while the client has a backlog of output. */
-  pause(): void;
-  resume(): void;
+  /** Stops the delivery of messages until every `owner` has resumed it. A backlog of output also stops delivery. */
+  pause(owner: object): void;
+  resume(owner: object): void;
   close(code: number, reason: string): void;
 }
 

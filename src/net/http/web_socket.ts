@@ -57,7 +57,7 @@ export class WebSocketStream implements ServerWebSocket, SwitchedProtocol {
   /** The fragments of the current message. Null between messages. */
   private fragments: InputBuffer | null = null;
   private isClosed = false;
-  private isPausedByReceiver = false;
+  private readonly pausedBy = new Set<object>();
   private isSocketPaused = false;
   /** Whether the client has shown activity since the last {@link probe}. */
   private heard = true;
@@ -82,13 +82,12 @@ export class WebSocketStream implements ServerWebSocket, SwitchedProtocol {
     if (this.isSocketPaused) this.readFrames();
   }
 
-  pause(): void {
-    this.isPausedByReceiver = true;
+  pause(owner: object): void {
+    this.pausedBy.add(owner);
   }
 
-  resume(): void {
-    if (!this.isPausedByReceiver) return;
-    this.isPausedByReceiver = false;
+  resume(owner: object): void {
+    if (!this.pausedBy.delete(owner)) return;
     queueMicrotask(() => this.stream.guard(() => this.readFrames())); // the caller may be handling a message
   }
 
@@ -140,7 +139,7 @@ export class WebSocketStream implements ServerWebSocket, SwitchedProtocol {
   }
 
   private isBlocked(): boolean {
-    return this.isPausedByReceiver || this.stream.bufferedBytes > backlogBytesMax;
+    return this.pausedBy.size > 0 || this.stream.bufferedBytes > backlogBytesMax;
   }
 
   private readFrames(): void {
@@ -157,6 +156,7 @@ export class WebSocketStream implements ServerWebSocket, SwitchedProtocol {
       unmask(bytes, frame.mask);
       this.onFrame(frame, bytes);
     }
+    this.stream.setIncompleteBytes(payload.length + (this.fragments?.length ?? 0));
     if (this.isSocketPaused === this.isBlocked()) return;
     this.isSocketPaused = !this.isSocketPaused;
     if (this.isSocketPaused) this.stream.pause();

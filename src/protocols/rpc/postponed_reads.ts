@@ -28,7 +28,7 @@ export class PostponedReads {
     if (request.kind === "write" || bytes < postponedBytesMin || this.socket.bufferedBytes <= this.backlogBytesMax)
       return false;
     this.queue.push({ request, bytes });
-    this.socket.pause();
+    this.socket.pause(this);
     return true;
   }
 
@@ -37,7 +37,7 @@ export class PostponedReads {
     if (this.running.size > 0) return;
     for (let room = this.backlogBytesMax - this.socket.bufferedBytes; room >= 0;) {
       const next = this.queue.shift();
-      if (next === undefined) return this.socket.resume();
+      if (next === undefined) return this.socket.resume(this);
       room -= next.bytes;
       this.running.add(next.request);
       deliver(this.run, next.request);

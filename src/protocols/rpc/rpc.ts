@@ -3,7 +3,7 @@ import { unreachable } from "../../lib/assert.ts";
 import { ByteWriter } from "../../lib/byte_writer.ts";
 import { CorruptError, invalidRequest, ProaError } from "../../lib/errors.ts";
 import type { Logger } from "../../lib/logger.ts";
-import { reportInternalError } from "../../net/http/failure_boundary.ts";
+import { detach } from "../../net/http/failure_boundary.ts";
 import type { ServerRequest, ServerWebSocket, WebSocketHandler, WebSocketReceiver } from "../../net/http/types.ts";
 import type { GroupId } from "../../raft/mod.ts";
 import { type Caller, stranger } from "../../service/access/caller.ts";
@@ -30,6 +30,8 @@ const utf8 = new TextEncoder();
 
 /** How many clients of another node are remembered: each has another proof every few minutes. */
 const forwardedMax = 10_000;
+/** Enough for a user name of the maximum length. */
+const cachedProofLengthMax = 256;
 
 /** What went wrong on connections, ever rising. */
 export interface RpcCounters {
@@ -56,6 +58,10 @@ const labels = { write: "frame write", read: "frame read", watch: "frame watch",
 
 /** A write of the etcd API that another node forwards may be as large as a log entry. Bytes. */
 const forwardedBytesMax = 8 * 1024 * 1024;
+
+/** The limit for the frames of a connection that wait until this node has caught up, and the overhead of each. */
+const waitingBytesMax = 1024 * 1024;
+const waitingFrameBytes = 4096;
 
 export class RpcService implements WebSocketHandler {
   readonly messageBytesMax: number;
@@ -85,6 +91,7 @@ class RpcSession implements WebSocketReceiver {
   /** What waits for changes on this connection. */
   private readonly polls = new Set<{ cancel: () => void }>();
   private readonly postponed: PostponedReads;
+  private waitingBytes = 0;
   private closed = false;
 
   constructor(socket: ServerWebSocket, options: RpcSession["options"], writer: ByteWriter) {
@@ -107,8 +114,21 @@ class RpcSession implements WebSocketReceiver {
       return this.drop(1009, "the message is too large");
     if (request === null) return;
     const group = this.groupOf(request);
-    if (group === null) this.findGroup(request).catch((error: unknown) => reportInternalError("request", error));
+    if (group === null) this.waitFor(this.findGroup(request), request);
     else this.take(group === request.group ? request : { ...request, group });
+  }
+
+  /** Backpressure for frames that wait until this node has caught up. They are not authorized, so no queue limits them. */
+  private waitFor(catchUp: Promise<void>, { body, proof = "" }: RpcRequest): void {
+    const bytes = body.length + proof.length + waitingFrameBytes;
+    this.waitingBytes += bytes;
+    if (this.waitingBytes > waitingBytesMax) this.socket.pause(this);
+    detach(
+      catchUp.finally(() => {
+        this.waitingBytes -= bytes;
+        if (this.waitingBytes <= waitingBytesMax) this.socket.resume(this);
+      }),
+    );
   }
 
   /** Which group a request means, as far as this node knows; null: it knows none. */
@@ -150,6 +170,7 @@ class RpcSession implements WebSocketReceiver {
       pipeline.submit({ ...request, kind, caller, label: labels[kind], isRaw: true }, (outcome) =>
         this.end(request, outcome),
       );
+    if (caller.renewal !== null) this.waitFor(caller.renewal, request);
   }
 
   close(): void {
@@ -164,8 +185,10 @@ class RpcSession implements WebSocketReceiver {
     if (proof === undefined) return hops === 0 ? this.options.caller : stranger;
     let caller = this.forwarded.get(proof);
     if (caller === undefined) {
-      if (this.forwarded.size >= forwardedMax) this.forwarded.clear();
       caller = this.options.context.access.callerOfProof(proof, this.options.caller.from);
+      // Any client can send a proof, so the cache keeps neither invalid nor padded ones.
+      if (caller.identity.kind === "nobody" || proof.length > cachedProofLengthMax) return caller;
+      if (this.forwarded.size >= forwardedMax) this.forwarded.clear();
       this.forwarded.set(proof, caller);
     }
     return caller;
