@@ -7,6 +7,7 @@ import { ByteWriter } from "../../src/lib/byte_writer.ts";
 import { written } from "../../src/protocols/etcd/commands.ts";
 import { systemClock } from "../../src/runtime/system_clock.ts";
 import { ownCaller } from "../../src/service/access/access.ts";
+import { Caller } from "../../src/service/access/caller.ts";
 import { submitHere } from "../../src/service/call.ts";
 import {
   fingerprintOf,
@@ -273,3 +274,20 @@ for (const [what, group] of Object.entries({ "without credentials": 0, "for an u
       client.socket.destroy();
       expect(received.slice(0, received.indexOf("\x8a\x04last"))).toContain("UNAUTHORIZED");
     }));
+
+test("a relayed stream is authenticated for as long as the credentials of its client", () =>
+  withUsers(async ({ url, service }) => {
+    const { access } = service.context;
+    const identities = async (authorization: string) => {
+      const caller = new Caller("127.0.0.1", { authorization, commonName: null });
+      await access.identify(caller);
+      const proof = access.headersFor(caller)["authorization"]?.replace("Bearer ", "") ?? "";
+      return { atRelay: caller.identity, atHost: access.callerOfProof(proof, "127.0.0.1").identity };
+    };
+    const byPassword = await identities(basic("reader").authorization);
+    expect(byPassword.atHost).toMatchObject({ name: "reader", isForwarded: true, lifetime: { idleMs: 600_000 } });
+    const body = { user: "reader", password: passwords.reader, ttl: "12h" };
+    const { answer } = await send(url, "POST /v1/auth/token", { body });
+    const { atRelay, atHost } = await identities(`Bearer ${String(answer["token"])}`);
+    expect(atHost).toEqual({ ...atRelay, isForwarded: true });
+  }));

@@ -320,8 +320,17 @@ export class Access {
 
   /** What a request to another node carries, so that it knows who asks: without `caller` this node. */
   headersFor(caller: Caller = ownCaller): Readonly<Record<string, string>> {
-    const proof = this.proofOf(caller);
+    const proof = caller.user === null ? this.proofOf(caller) : this.lastingProofOf(caller);
     return proof === null ? {} : { authorization: `Bearer ${proof}` };
+  }
+
+  /** The response may be a stream, so this proof ends with the client's token, or else when it is no longer used. */
+  private lastingProofOf(caller: Caller): string | null {
+    const { identity } = caller;
+    const claims = this.rules.enabled ? this.claimsOf(caller, Date.now() + proofMs) : null;
+    if (claims === null || identity.kind !== "user") return null;
+    const expires = identity.expiresAt !== Infinity && identity.lifetime === undefined;
+    return writeToken({ ...claims, ...(expires ? { expiresAt: identity.expiresAt } : { idleMs: proofMs }) }, this.seal);
   }
 
   private claimsOf({ identity }: Caller, expiresAt: number): Claims | null {
