@@ -20,7 +20,7 @@ test("without free memory, small reads continue and one large read starts each s
 });
 
 test("the large reads of one turn share the free memory", async () => {
-  const throttle = new ReadThrottle({ ...systemClock, now: () => 0 }, 20e12);
+  const throttle = new ReadThrottle({ ...systemClock, now: () => 0 }, 50e12);
   expect([1e12, 1e12, 1e12].map((bytes) => throttle.admits(bytes))).toEqual([true, true, false]);
   await new Promise<void>((resolve) => systemClock.defer(resolve));
   expect(throttle.admits(1e12)).toBe(true);

@@ -8,6 +8,8 @@ const smallBytesMax = 2 * 1024 * 1024;
 const copiesMax = 8;
 /** Room for one response that grows further, because JSON escapes its control characters. */
 const marginBytes = 160 * 1024 * 1024;
+/** The same for the other results of a turn: JSON takes six bytes for a control character, in each of its copies. */
+const escapedCopiesMax = 24;
 /** One large read proceeds in each such interval, even if the memory stays in use. */
 const intervalMs = 1000;
 
@@ -28,7 +30,7 @@ export class ReadThrottle {
     const fits = process.memoryUsage.rss() + neededBytes + marginBytes <= this.memoryLimitBytes;
     if (!fits && now - this.admittedAt < intervalMs) return false;
     if (this.reservedBytes === 0) this.clock.defer(() => (this.reservedBytes = 0));
-    this.reservedBytes = neededBytes;
+    this.reservedBytes += escapedCopiesMax * resultBytes;
     this.admittedAt = now;
     return true;
   }
