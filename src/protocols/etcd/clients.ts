@@ -12,6 +12,8 @@ import { ownCaller } from "../../service/access/access.ts";
 
 /** So many clients are remembered; the one that was seen first goes. */
 const clientsMax = 10_000;
+/** Longer than any token that a node issues. Any client can send a token, so longer ones must not fill the cache. */
+const cachedTokenLengthMax = 512;
 
 /** The header that names the space of a call. */
 const spaceHeader = "proa-space";
@@ -88,7 +90,7 @@ class ClientsOfSpace {
     const commonName = client.certificate?.commonName ?? "";
     const authorization = token === null || /\s/.test(token.trim()) ? token : `Bearer ${token}`;
     // A cached password would let a blocked address test guesses, so each call with a password is checked.
-    if (token !== null && /^\s*basic\s/i.test(token))
+    if (token !== null && (token.length > cachedTokenLengthMax || /^\s*basic\s/i.test(token)))
       return this.contextFor(new Caller(client.address, { authorization, commonName: null }));
     const name = [client.address, commonName, authorization ?? ""].join("\n");
     const known = this.known.get(name);
