@@ -8,6 +8,8 @@
  *     operation        a put or delete without a condition (command_codec), or a "query": a get or range (query_codec)
  *     body of result   u8 branch (1: then), u8 count, for each operation: u8 kind, then
  *                      put: u53 modRevision   delete: u32 deleted   query: answer (answer_codec)   omitted: nothing
+ *
+ * A count of 255 or more is written as the byte 255 followed by a u16.
  */
 import { ByteReader } from "../lib/byte_reader.ts";
 import { ByteWriter } from "../lib/byte_writer.ts";
@@ -195,7 +197,9 @@ function branchProblem(
   const puts = new Set<string>();
   const deleted: { readonly start: string; readonly end: string | null }[] = [];
   let count = 0;
-  for (const operation = new CommandCursor(branch); operation.next(); count++) {
+  for (const operation = new CommandCursor(branch); operation.next();) count++;
+  if (count > countMax) return countProblem("operations in a branch", count, countMax);
+  for (const operation = new CommandCursor(branch); operation.next();) {
     const problem = operationProblem(operation);
     if (problem !== null) return problem;
     if (operation.kind === "query") continue;
@@ -207,9 +211,24 @@ function branchProblem(
       deleted.push({ start: key, end: operation.kind === "delete" ? `${key}\0` : operation.endText() });
     }
   }
-  const clash = [...puts].some((key) => deleted.some(({ start, end }) => key >= start && (end === null || key < end)));
-  if (clash) return refused("INVALID_REQUEST", "Cannot run the transaction: it puts a key and deletes it, too");
-  return countProblem("operations in a branch", count, countMax);
+  if (!overlaps(puts, deleted)) return null;
+  return refused("INVALID_REQUEST", "Cannot run the transaction: it puts a key and deletes it, too");
+}
+
+/** Whether a key lies in one of the ranges. Sorts both, because a forwarded transaction may have 65,535 operations. */
+function overlaps(
+  keys: ReadonlySet<string>,
+  ranges: { readonly start: string; readonly end: string | null }[],
+): boolean {
+  if (keys.size === 0 || ranges.length === 0) return false;
+  const sorted = [...keys].sort();
+  ranges.sort((a, b) => (a.start < b.start ? -1 : Number(a.start > b.start)));
+  let at = 0;
+  return ranges.some(({ start, end }) => {
+    while ((sorted[at] ?? start) < start) at++;
+    const key = sorted[at];
+    return key !== undefined && (end === null || key < end);
+  });
 }
 
 function countProblem(what: string, count: number, countMax: number): Refused | null {

@@ -94,6 +94,15 @@ test("an inner transaction cannot delete what another has put", () =>
     expect(await txn(client, { then: inner })).toBe("then, (then, put), (else)");
   }));
 
+test("nesting allows at most 64 times the operations of one transaction", () =>
+  withEtcd(1, async (client) => {
+    const times = <T>(count: number, item: T): T[] => Array.from({ length: count }, () => item);
+    const nested = (count: number) =>
+      times(count, opTxn({ else: times(count, opTxn({ else: times(count, opGet("a")) })) }));
+    expect(await txn(client, { else: nested(19) })).toBe("then"); // 7,239 operations
+    await expect(txn(client, { else: nested(20) })).rejects.toThrow("too many operations"); // 8,420
+  }));
+
 test("a transaction that writes a key twice, or too much, is refused", () =>
   onEtcd(async (client) => {
     const twice = "etcdserver: duplicate key given in txn request";
