@@ -25,13 +25,22 @@ function build() {
   runNode(["scripts/run.mjs", process.argv[2] === "prepare" ? "page" : "install"]);
   rmSync(out, { recursive: true, force: true });
   runNode(["node_modules/typescript/bin/tsc", "-p", "tsconfig.package.json"]);
+  rewriteLazyImports();
   keepPublicTypes();
   const { version } = JSON.parse(readFileSync(join(root, "package.json"), "utf8"));
   writeFileSync(join(out, "package.json"), `${JSON.stringify({ type: "module", version })}\n`);
   chmodSync(join(out, "cli", "node.js"), 0o755);
 }
 
-/** Deletes the types that no entry leads to, and names the others as every compiler finds them. */
+/** tsc leaves the `.ts` extension on some calls of `import()`, despite `rewriteRelativeImportExtensions`. */
+function rewriteLazyImports() {
+  for (const name of readdirSync(out, { recursive: true }).filter((name) => name.endsWith(".js"))) {
+    const code = readFileSync(join(out, name), "utf8");
+    writeFileSync(join(out, name), code.replace(/(\bimport\("\.[^"]+)\.ts"/g, '$1.js"'));
+  }
+}
+
+/** Deletes the declarations that no entry point imports, and rewrites the imports of the others to `.js`. */
 function keepPublicTypes() {
   const wanted = new Set();
   const waiting = entries.map((entry) => join(out, entry));

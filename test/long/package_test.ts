@@ -5,9 +5,9 @@
 import { expect, test } from "bun:test";
 import { withoutPortWarning } from "../e2e/local_demo.ts";
 import { execFileSync } from "node:child_process";
-import { cpSync, existsSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
+import { cpSync, existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import process from "node:process";
 import { startNode } from "../../src/mod.ts";
 import { followCounterTutorial } from "../helpers/counter_tutorial.ts";
@@ -74,6 +74,7 @@ test.skipIf(obstacle !== null)(
     const servers = `1,127.0.0.1:${ports[0]},127.0.0.1:${ports[1]}`;
     await using node = await startNode({ id: 1, servers, data: join(target, "n1") });
     await inProject(join(target, packed), async (project) => {
+      expect(missingImports(join(project, "node_modules", "proa", "dist", "npm"))).toEqual([]);
       writeFileSync(join(project, "program.ts"), program);
       cpSync(join(root, "examples", "raft"), project, { recursive: true });
       writeFileSync(join(project, "simulation.ts"), simulation);
@@ -121,6 +122,16 @@ test.skipIf(obstacle !== null)(
   },
   900_000,
 );
+
+/** Lazy imports fail only when a rarely used feature loads them, so this checks all of them. */
+function missingImports(directory: string): string[] {
+  const files = readdirSync(directory, { recursive: true, encoding: "utf8" }).filter((name) => name.endsWith(".js"));
+  return files.flatMap((name) =>
+    [...readFileSync(join(directory, name), "utf8").matchAll(/\bimport\("(\.[^"]+)"/g)]
+      .filter(([, path = ""]) => !existsSync(join(directory, dirname(name), path)))
+      .map(([, path]) => `${name}: ${path}`),
+  );
+}
 
 /** The command on this Node.js: a cluster, or a sentence that says what is missing. */
 async function demoRuns(node: string, project: string): Promise<void> {
