@@ -69,3 +69,12 @@ export function readBatch(reader: ByteReader): BatchHeader & { readonly commands
   }
   return { ...header, commands };
 }
+
+/** The commands of an entry, including retransmissions; null if it has another format. Throws {@link CorruptError}. */
+export function commandsOfPayload(payload: Uint8Array): readonly EncodedCommand[] | null {
+  if (payload[0] !== formatVersion) return null;
+  const reader = new ByteReader(payload.subarray(1));
+  const batches: (readonly EncodedCommand[])[] = [];
+  while (reader.remaining > 0) batches.push(readBatch(reader).commands);
+  return batches.flat();
+}

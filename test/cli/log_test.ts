@@ -2,10 +2,13 @@
 import { expect, test } from "bun:test";
 import { join } from "node:path";
 import { ByteWriter } from "../../src/lib/byte_writer.ts";
+import { startReplica } from "../../src/raft_library.ts";
 import { openDataDirectory } from "../../src/storage/mod.ts";
 import { payloadVersion, writeDelete, writeDeleteRange, writePut } from "../../src/wire/mod.ts";
+import { freePort } from "../helpers/free_port.ts";
 import { openSqlite } from "../helpers/runtime.ts";
 import { inTempDirectory } from "../helpers/temp_directory.ts";
+import { Journal } from "../machine/journal.ts";
 import { testIdentity } from "../storage/identities.ts";
 import { runSql } from "../storage/sqlite_world.ts";
 import { entryOf, group, threeVoters, Writer } from "../storage/writes.ts";
@@ -105,6 +108,20 @@ test(
       expect(jsonError(verified.stderr)).toMatchObject({ code: "CHECK_FAILED", exit: 7 });
       const missing = await proa(["log", "verify", root]);
       expect([missing.status, missing.stdout]).toEqual([5, ""]);
+    }),
+  30_000,
+);
+
+test(
+  "log show and log verify accept the directory of a proa/raft replica",
+  () =>
+    inTempDirectory(async (data) => {
+      const servers = `1,127.0.0.1:${await freePort()},127.0.0.1:${await freePort()}`;
+      const replica = await startReplica({ id: 1, servers, data, machine: () => new Journal() });
+      await replica.propose("secret", { requestId: "first", timeoutMs: 20_000 });
+      await replica.stop();
+      expect(await proa(["log", "verify", data])).toMatchObject({ status: 0, stderr: "ok\n" });
+      expect((await proa(["log", "show", data])).stdout).toContain("  application command (7 B)\n");
     }),
   30_000,
 );

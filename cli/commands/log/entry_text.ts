@@ -2,6 +2,7 @@
 import { escapeBytes } from "../../output/escape.ts";
 import { jsonBytes } from "../../../src/client/keys/key_text.ts";
 import { durationText } from "../../../src/lib/duration.ts";
+import { commandsOfPayload } from "../../../src/machine/mod.ts";
 import type { Entry } from "../../../src/raft/mod.ts";
 import {
   CommandCursor,
@@ -19,9 +20,14 @@ export interface ShownCommand {
   readonly text: string;
 }
 
-/** The commands of an entry that holds some. Throws a `CorruptError`. */
+/** Describes the commands of an entry of the store or of a `proa/raft` replica. Throws a `CorruptError`. */
 export function commandsIn({ payload }: Pick<Entry, "payload">): readonly ShownCommand[] {
-  return shownCommands(payloadCursor(payload));
+  const commands = commandsOfPayload(payload);
+  if (commands === null) return shownCommands(payloadCursor(payload));
+  return commands.map(({ bytes: { length } }) => ({
+    facts: { command: "application", body_bytes: length },
+    text: `application command (${length} B)`,
+  }));
 }
 
 function shownCommands(cursor: CommandCursor): readonly ShownCommand[] {
