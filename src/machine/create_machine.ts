@@ -4,9 +4,9 @@ import type { StateMachine } from "./types.ts";
 
 /** Throws USAGE if a required method is missing or a method is async. */
 export function createMachine<Machine extends StateMachine>(factory: () => Machine): Machine {
-  if (typeof factory !== "function")
+  const machine = typeof factory === "function" ? factory() : null;
+  if (typeof machine !== "object" || machine === null)
     throw new ProaError("USAGE", "The machine option must be a function that returns a new state machine");
-  const machine = factory();
   for (const name of ["apply", "query", "snapshot", "restore", "validate"]) {
     const method: unknown = Reflect.get(machine, name);
     if (method === undefined && name === "validate") continue;

@@ -1,6 +1,6 @@
 /** Replicas of `proa/raft` in this process, on real sockets and disks. */
 import { expect, test } from "bun:test";
-import { writeFileSync } from "node:fs";
+import { readdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { startNode } from "../../src/mod.ts";
 import { type Leadership, type Replica, type ReplicaOptions, startReplica } from "../../src/raft_library.ts";
@@ -138,6 +138,35 @@ test(
     }),
   60_000,
 );
+
+test("malformed options are rejected before a data directory is created", () =>
+  withReplicas(1, async (start, _list, directory) => {
+    const cases: readonly (readonly [object, string])[] = [
+      [{ id: "1" }, "id must be an integer"],
+      [{ servers: ["1,127.0.0.1:4001"] }, "servers must be a string"],
+      [{ data: undefined }, "data must be the path"],
+      [{ join: "127.0.0.1:5001" }, "join must be an array"],
+      [{ transport: "quic" }, 'transport must be "tcp" or "udp"'],
+      [{ codec: JSON }, "codec must have encode and decode"],
+      [{ tls: { ca: "ca.crt" } }, "tls.cert must be the path"],
+      [{ tls: { cert: "a.crt", cacert: "ca.crt" } }, 'Unknown option "cacert"'],
+    ];
+    for (const [options, message] of cases) expect(await errorOf(start(1, options))).toContain(message);
+    expect(readdirSync(directory)).toEqual([]);
+    expect(await errorOf(start(1, { machine: () => undefined as never }))).toContain("returns a new state machine");
+  }));
+
+test("misspelled options of a request are rejected", () =>
+  withReplicas(1, async (start) => {
+    const replica = await start(1);
+    const misspelled: object = { requestID: "a" };
+    expect(await errorOf(replica.propose("a", misspelled))).toContain('Unknown option "requestID"');
+    expect(await errorOf(replica.read(0, misspelled))).toContain('Unknown option "requestID"');
+    expect(await errorOf(replica.transferLeadership(1, misspelled))).toContain('Unknown option "requestID"');
+    expect(await errorOf(replica.promote(1, misspelled))).toContain('Unknown option "requestID"');
+    expect(await errorOf(replica.propose("a", "id" as never))).toContain("must be an object");
+    expect(await replica.read(0, patient)).toEqual([]);
+  }));
 
 test("without a quorum a command is not applied, and only stale reads succeed", () =>
   withReplicas(2, async (start) => {

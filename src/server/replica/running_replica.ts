@@ -3,7 +3,14 @@ import type { Disposals } from "../../lib/disposals.ts";
 import { ProaError } from "../../lib/errors.ts";
 import { sleep } from "../../lib/sleep.ts";
 import { parseServers } from "../../local/server_list.ts";
-import type { Leadership, MachineNode, Outcome, ProposeOptions, ReadOptions } from "../../machine/mod.ts";
+import {
+  checkOptionNames,
+  type Leadership,
+  type MachineNode,
+  type Outcome,
+  type ProposeOptions,
+  type ReadOptions,
+} from "../../machine/mod.ts";
 import type { ReplicaStatus } from "../../replica/mod.ts";
 import { addressesOf } from "../addresses.ts";
 import type { Admin } from "./admin.ts";
@@ -11,6 +18,7 @@ import type { AdminOptions, Members, Replica } from "./types.ts";
 
 /** How long a stopping replica waits for its pending requests. */
 const drainMs = 1000;
+const noOptions = {};
 
 export class RunningReplica implements Replica {
   readonly id: number;
@@ -35,12 +43,18 @@ export class RunningReplica implements Replica {
     return this.node.leadership;
   }
 
-  propose(command: unknown, options: ProposeOptions = {}): Promise<Outcome> {
-    return new Promise((resolve) => this.node.propose(command, options, resolve));
+  propose(command: unknown, options: ProposeOptions = noOptions): Promise<Outcome> {
+    return new Promise((resolve) => {
+      if (options !== noOptions) checkOptionNames(options, ["requestId", "timeoutMs"]);
+      this.node.propose(command, options, resolve);
+    });
   }
 
-  read(query?: unknown, options: ReadOptions = {}): Promise<unknown> {
-    return new Promise((resolve, reject) => this.node.read({ query, resolve, reject }, options));
+  read(query?: unknown, options: ReadOptions = noOptions): Promise<unknown> {
+    return new Promise((resolve, reject) => {
+      if (options !== noOptions) checkOptionNames(options, ["consistency", "timeoutMs"]);
+      this.node.read({ query, resolve, reject }, options);
+    });
   }
 
   onLeadershipChange(listener: (leadership: Leadership) => void): () => void {
@@ -68,7 +82,7 @@ export class RunningReplica implements Replica {
   }
 
   async transferLeadership(to?: number, options: AdminOptions = {}): Promise<number> {
-    return (await this.admin.retry("/v1/leader/transfer", { to }, this.node.deadlineOf(options))).to;
+    return (await this.admin.retry("/v1/leader/transfer", { to }, this.deadlineOf(options))).to;
   }
 
   async addLearner(server: string, options: AdminOptions = {}): Promise<Members> {
@@ -100,7 +114,12 @@ export class RunningReplica implements Replica {
   }
 
   private async change(body: object, options: AdminOptions): Promise<Members> {
-    return structuredClone((await this.admin.retry("/v1/members", body, this.node.deadlineOf(options))).after);
+    return structuredClone((await this.admin.retry("/v1/members", body, this.deadlineOf(options))).after);
+  }
+
+  private deadlineOf(options: AdminOptions): number {
+    checkOptionNames(options, ["timeoutMs"]);
+    return this.node.deadlineOf(options);
   }
 
   private async shutDown(): Promise<void> {

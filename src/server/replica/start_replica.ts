@@ -50,6 +50,7 @@ export function startReplica<Command, Result, Query, Answer, State>(
   options: ReplicaOptions<StateMachine<Command, Result, Query, Answer, State>>,
 ): Promise<Replica<Command, Result, Query, Answer>>;
 export async function startReplica(options: ReplicaOptions): Promise<Replica> {
+  checkOptions(options);
   const { id, logger = silentLogger, codec = messagePack, join = [] } = options;
   const runtime = await currentRuntime();
   const given = await replicaSettingsOf(options);
@@ -119,15 +120,31 @@ export async function startReplica(options: ReplicaOptions): Promise<Replica> {
   return replica;
 }
 
-async function replicaSettingsOf(options: ReplicaOptions): Promise<NodeSettings> {
+/** Checks the types too, because runtimes strip them without checking. Throws USAGE. */
+function checkOptions(options: ReplicaOptions): void {
   checkOptionNames(options, optionNames);
+  const { id, servers, data, join = [], transport = "tcp", codec = messagePack, snapshotEntries = 1, tls } = options;
+  const check = (isValid: boolean, rule: string): void => {
+    if (!isValid) throw new ProaError("USAGE", `Cannot start the replica: ${rule}`);
+  };
+  check(Number.isInteger(id), "id must be an integer");
+  check(typeof servers === "string", 'servers must be a string such as "1,host:4001;2,host:4002"');
+  check(typeof data === "string" && data !== "", "data must be the path of a directory");
+  check(Array.isArray(join), "join must be an array of service addresses");
+  check(["tcp", "udp"].includes(transport), 'transport must be "tcp" or "udp"');
+  check(
+    typeof codec.encode === "function" && typeof codec.decode === "function",
+    "codec must have encode and decode methods",
+  );
+  check(Number.isInteger(snapshotEntries) && snapshotEntries > 0, "snapshotEntries must be a positive integer");
+  if (tls === undefined) return;
+  checkOptionNames(tls, ["ca", "cert", "key", "mode", "clientCertificates"]);
+  check(typeof tls.cert === "string", "tls.cert must be the path of a certificate");
+  check(transport === "tcp", "TLS requires the TCP transport; with UDP, use clusterKeyFile");
+}
+
+async function replicaSettingsOf(options: ReplicaOptions): Promise<NodeSettings> {
   const { cluster = "replica", snapshotEntries = 10_000 } = options;
-  if (!Number.isInteger(snapshotEntries) || snapshotEntries < 1)
-    throw new ProaError("USAGE", "Cannot start the replica: snapshotEntries must be a positive integer");
-  if (options.tls !== undefined && options.transport === "udp")
-    throw new ProaError("USAGE", "Cannot start the replica: TLS requires the TCP transport", {
-      hint: "with UDP, use clusterKeyFile",
-    });
   const settings = await settingsOf({ ...options, cluster });
   const limits = {
     ...settings.limits,
