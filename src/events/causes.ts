@@ -1,11 +1,11 @@
 /**
- * Which event of one node made that of another possible, told from what they say: a vote comes after it was asked for, an entry is
- * stored after it was sent, and committed after a majority has stored it. Clocks play no part in it.
+ * Derives happens-before relations between the events of different nodes from their fields, without clocks. A vote
+ * follows its request, and an entry is sent, then stored, then committed.
  */
 import type { FactsOf, NodeEvent } from "./event.ts";
 
 export class Causes {
-  /** What can be a cause, by {@link nameOf}; of one node in the order in which it happened. */
+  /** Possible causes, keyed by {@link nameOf}. The events of one node are in their original order. */
   private readonly named = new Map<string, NodeEvent[]>();
 
   add(event: NodeEvent): void {
@@ -16,7 +16,7 @@ export class Causes {
     else others.push(event);
   }
 
-  /** The causes of `event` on other nodes, as far as they were added. Those on its own node come before it anyway. */
+  /** The known causes of `event` on other nodes. Events of its own node are already ordered. */
   of(event: NodeEvent): readonly NodeEvent[] {
     return this.all(event).filter((cause): cause is NodeEvent => cause !== undefined && cause.node !== event.node);
   }
@@ -87,7 +87,7 @@ export class Causes {
     return [this.named.get(`committed ${leader}`)?.find((event) => covers(event) && event.term <= term)];
   }
 
-  /** The message that brought entry `index` to a node: the first that had it since the node was last found to lack it. */
+  /** The message that delivered entry `index` to a node: the first that carried it after the node's last rejection. */
   private sent({ to, index, term }: { readonly to: number; readonly index: number; readonly term: number }) {
     let found: NodeEvent | undefined;
     for (const event of this.named.get(`entries-sent ${to}`) ?? []) {
@@ -112,7 +112,7 @@ function hasIndex({ first, last }: { readonly first: number; readonly last: numb
   return first <= index && index <= last;
 }
 
-/** What an event is looked up by when another one may follow from it; null for one that nothing on other nodes follows from. */
+/** The lookup key of an event as a cause; null if the event causes nothing on other nodes. */
 function nameOf({ kind, facts, node, term }: NodeEvent): string | null {
   switch (kind) {
     case "pre-votes-asked":

@@ -1,12 +1,12 @@
-/** How far the clocks of nodes are apart, as far as their events contradict each other: a cause that seems later than its effect. */
+/** Estimates clock offsets between nodes from causes whose timestamps are later than those of their effects. */
 import type { NodeEvent } from "./event.ts";
 
 export class Clocks {
-  /** By node of a cause and node of its effect, the least time between them; below 0 where the clocks are wrong. Milliseconds. */
+  /** The smallest delay in milliseconds from a cause on one node to its effect on another. Negative under skew. */
   private readonly leastMs = new Map<number, Map<number, number>>();
   private lags: ReadonlyMap<number, number> = new Map();
 
-  /** Learns from a pair of events on different nodes. */
+  /** Records a cause and its effect on different nodes. */
   compare(cause: NodeEvent, effect: NodeEvent): void {
     const ofCause = this.leastMs.get(cause.node) ?? new Map<number, number>();
     this.leastMs.set(cause.node, ofCause);
@@ -14,7 +14,7 @@ export class Clocks {
     if (ms < (ofCause.get(effect.node) ?? Infinity)) ofCause.set(effect.node, ms);
   }
 
-  /** Finds the least corrections with which no effect is earlier than its cause. */
+  /** Finds the smallest offsets with which no effect precedes its cause. */
   correct(): void {
     const lags = new Map<number, number>();
     for (let round = 0; round <= this.leastMs.size; round++) {
@@ -28,7 +28,7 @@ export class Clocks {
     this.lags = lags;
   }
 
-  /** By how much the clock of `node` lags, in milliseconds; 0 where nothing contradicts it. */
+  /** How far the clock of `node` lags, in milliseconds; 0 if no events show a lag. */
   lagOf(node: number): number {
     return this.lags.get(node) ?? 0;
   }

@@ -1,10 +1,10 @@
-/** What a node tells of what it does: every kind of event, and what each of them carries. */
+/** The events that a node emits: all kinds and their fields. */
 import { faultKinds, memberKinds, nodeKinds, peerKinds } from "./cluster_kinds.ts";
 import { electionKinds } from "./election_kinds.ts";
 import type { Kind, ValuesOf } from "./facts.ts";
 import { logKinds } from "./log_kinds.ts";
 
-/** The kinds by topic: where one is asked for, the name of a topic stands for all of its kinds. */
+/** The kinds by topic. In a filter, a topic selects all of its kinds. */
 export const topics = {
   election: electionKinds,
   log: logKinds,
@@ -26,12 +26,12 @@ export const kinds = {
 export type EventKind = keyof typeof kinds;
 export type FactsOf<K extends EventKind> = (typeof kinds)[K] extends Kind<infer F> ? ValuesOf<F> : never;
 
-/** What happened, in a form that tells the kinds apart. */
+/** A kind with its fields, as a discriminated union. */
 export type Happened = {
   readonly [K in EventKind]: { readonly kind: K; readonly facts: FactsOf<K> };
 }[EventKind];
 
-/** What an event says, before the node that it happens on puts its name to it. */
+/** The content of an event, before the node adds its id and the time. */
 export type EventContent = Happened & {
   /** The term that the node is in. */
   readonly term: number;
@@ -43,21 +43,21 @@ const flowKinds: ReadonlySet<string> = new Set(
   ),
 );
 
-/** Whether events of this kind come with every entry, so that load makes thousands a second. */
+/** Whether events of this kind are emitted per entry, which means thousands per second under load. */
 export function isFlowKind(kind: EventKind): boolean {
   return flowKinds.has(kind);
 }
 
 /** An event of a running node. */
 export type NodeEvent = EventContent & {
-  /** Counts the events of a node since it was started, from 1. With `boot` it names the event. */
+  /** The sequence number since the node started, from 1. Together with `boot`, it identifies the event. */
   readonly number: number;
-  /** By the clock of the node, in milliseconds since 1970. */
+  /** The node's wall clock, in milliseconds since 1970. */
   readonly time: number;
   readonly node: number;
-  /** How often the node had been started. */
+  /** The number of times the node has started. */
   readonly boot: number;
-  /** The space whose log it is about. */
+  /** The space that the event belongs to. */
   readonly space: string;
 };
 

@@ -3,7 +3,7 @@ import { isRecord } from "../lib/json.ts";
 import { type EventKind, kinds, type NodeEvent, textOf } from "./event.ts";
 import type { Fact, Facts } from "./facts.ts";
 
-/** What clients get of an event. */
+/** The public JSON form of an event. */
 export interface EventJson {
   /** `<boot>-<number>`. */
   readonly id: string;
@@ -34,7 +34,7 @@ export function eventJson(event: NodeEvent): EventJson {
   };
 }
 
-/** `lastIndex` as JSON has it: `last_index`. */
+/** Converts a field name to its JSON form: `lastIndex` becomes `last_index`. */
 export function snakeCase(name: string): string {
   return name.replaceAll(/[A-Z]/g, (letter) => `_${letter.toLowerCase()}`);
 }
@@ -45,23 +45,23 @@ function timeText(ms: number): string {
   return new Date(whole).toISOString().replace("Z", `${String(micros).padStart(3, "0")}Z`);
 }
 
-/** Clocks have more digits than they know. */
+/** Rounds away digits beyond the precision of the clock. */
 function rounded(value: unknown): unknown {
   return typeof value === "number" ? Math.round(value * 1000) / 1000 : value;
 }
 
-/** An event that another program sent. */
+/** An event received from a node. */
 export interface ReceivedEvent {
   readonly json: EventJson;
-  /** Null where it is of a kind that this program does not know, or knows with other facts. */
+  /** Null if this version does not know the kind, or expects different fields. */
   readonly known: NodeEvent | null;
-  /** Its place among the events of its incarnation of the node. */
+  /** The sequence number within the node's incarnation. */
   readonly number: number;
   /** Milliseconds since 1970, by the clock of the node. */
   readonly time: number;
 }
 
-/** Reads what {@link eventJson} wrote, also in a newer program; null where it is something else. */
+/** Parses the output of {@link eventJson}, including that of newer versions. Returns null for other input. */
 export function readEventJson(value: unknown): ReceivedEvent | null {
   if (!isRecord(value) || !isEventJson(value)) return null;
   const number = /^\d+-(\d+)$/.exec(value.id)?.[1];

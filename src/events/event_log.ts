@@ -1,15 +1,15 @@
 /**
- * The newest events of a node, in bounded memory. Those that come with every entry have a ring of their own, so that load
- * does not push elections out of memory; and of those only the first in each second are kept, with one event for the rest.
+ * The latest events of a node, in bounded memory. Per-entry events have their own ring buffer, so that load cannot
+ * evict elections. They are also rate-limited, with one summary event per second for the omitted ones.
  */
 import { type EventContent, type EventKind, isFlowKind, type NodeEvent } from "./event.ts";
 import { EventRing } from "./event_ring.ts";
 
-/** How many events of either sort are kept: of the rare ones that is weeks of a quiet cluster. */
+/** The capacity of each ring. On a quiet cluster, the ring of rare events covers weeks. */
 const eventsMax = 4096;
-/** How many of those that come with every entry are kept in one second: all while people type. */
+/** The limit of per-entry events in one second. Interactive use stays below it. */
 const flowPerSecondMax = 200;
-/** How many after a second that had more: load that lasts is told once, and costs those who listen nothing. */
+/** The lower limit after a second that exceeded the limit, so that sustained load is cheap for listeners. */
 const flowUnderLoadMax = 20;
 
 export interface EventLogOptions {
@@ -18,7 +18,7 @@ export interface EventLogOptions {
   readonly space: string;
   /** Milliseconds since 1970. */
   readonly timeOfDay: () => number;
-  /** How many rare events are kept, and as many that come with every entry; default: 4,096. */
+  /** The capacity of each of the two rings. Default: 4,096. */
   readonly max?: number;
 }
 
@@ -28,12 +28,12 @@ export interface EventQuery {
   readonly max: number;
 }
 
-/** What a listener gets: the events after a place, in order. */
+/** The events after a given sequence number, in order. */
 export interface EventPage {
   readonly events: readonly NodeEvent[];
-  /** The number of the newest event that was looked at: the next page begins after it. */
+  /** The number of the newest event scanned. The next page begins after it. */
   readonly next: number;
-  /** Whether some of the wanted events after the place are no longer kept. */
+  /** Whether some of the requested events have already been evicted. */
   readonly hasGap: boolean;
 }
 
@@ -48,11 +48,11 @@ export class EventLog {
   private readonly flow: EventRing;
   private readonly listeners = new Set<(event: NodeEvent) => void>();
   private newest = 0;
-  /** The second in which flow is counted at present, since 1970. */
+  /** The current window of the rate limit, in seconds since 1970. */
   private second = 0;
   private flowInSecond = 0;
   private flowMaxInSecond = flowPerSecondMax;
-  /** The steps that were left out in it, and the entries that they were about; null while there are none. */
+  /** The number of events omitted in this window and the entries that they covered; null if none were omitted. */
   private skipped: Skipped | null = null;
   private commitIndex = 0;
 
@@ -96,7 +96,7 @@ export class EventLog {
     if (last > skipped.lastIndex) skipped.lastIndex = last;
   }
 
-  /** Tells how many events were left out, once that second is over: to be called now and then. */
+  /** Emits the summary of omitted events once their window has ended. Must be called periodically. */
   settle(term: number): void {
     if (this.skipped !== null) this.enter(this.options.timeOfDay(), term);
   }
@@ -142,7 +142,7 @@ export class EventLog {
     return events.at(-count - 1)?.number ?? 0;
   }
 
-  /** Calls `listener` after each new event; returns how to stop that. */
+  /** Calls `listener` after each new event. Returns a function that unsubscribes. */
   onEvent(listener: (event: NodeEvent) => void): () => void {
     this.listeners.add(listener);
     return () => void this.listeners.delete(listener);
@@ -154,7 +154,7 @@ interface Place {
   at: number;
 }
 
-/** The oldest event at any of the places, which then moves on; null when all are at their ends. */
+/** Returns the oldest event among the cursors and advances its cursor; null when all are exhausted. */
 function firstOf(places: readonly Place[]): NodeEvent | null {
   let first: { readonly place: Place; readonly event: NodeEvent } | null = null;
   for (const place of places) {

@@ -1,10 +1,10 @@
-/** The newest events of one sort, up to a number: each new one beyond it takes the place of the oldest. */
+/** A ring buffer of events. When it is full, a new event evicts the oldest. */
 import { RingQueue } from "../lib/ring_queue.ts";
 import type { NodeEvent } from "./event.ts";
 
 export class EventRing {
   readonly isFlow: boolean;
-  /** The number of the newest event that is gone; 0 while none is. */
+  /** The number of the newest evicted event; 0 if none was evicted. */
   lost = 0;
   private readonly max: number;
   private readonly events = new RingQueue<NodeEvent>();
@@ -19,12 +19,12 @@ export class EventRing {
     this.events.push(event);
   }
 
-  /** The event at a place; null at the end. */
+  /** The event at a position; null at the end. */
   at(place: number): NodeEvent | null {
     return place < this.events.length ? this.events.at(place) : null;
   }
 
-  /** The place of the first event whose number is greater than `number`. */
+  /** The position of the first event whose number is greater than `number`. */
   placeAfter(number: number): number {
     let low = 0;
     let high = this.events.length;

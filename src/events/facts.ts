@@ -1,34 +1,34 @@
-/** What kinds of facts an event can state: their types in code, and how documentation and OpenAPI describe them. */
+/** The types of event fields (`facts`), with their descriptions for the manual and OpenAPI. */
 
-/** One fact of an event. `Value` is its type in code and stands in no field. */
+/** One field of an event. `Value` is a phantom type that gives the field's TypeScript type. */
 export interface Fact<Value> {
   readonly type: "integer" | "number" | "boolean" | "string" | "integers";
   readonly about: string;
   /** Whether it may be null. */
   readonly mayBeNone?: true;
-  /** The only texts that it can be. */
+  /** The allowed values of a string. */
   readonly choices?: readonly string[];
   readonly value?: Value;
 }
 
 export type Facts = Readonly<Record<string, Fact<unknown>>>;
 
-/** The facts as an event carries them. */
+/** The values of an event's fields. */
 export type ValuesOf<F extends Facts> = {
   readonly [Name in keyof F]: F[Name] extends Fact<infer Value> ? Value : never;
 };
 
-/** A kind of event: its facts, and the sentence that says them, whose subject is the node. */
+/** A kind of event: its fields, and a description whose implied subject is the node. */
 export interface Kind<F extends Facts> {
   /** One line for the manual: when it happens. */
   readonly about: string;
   readonly facts: F;
   readonly text: (facts: ValuesOf<F>, at: { readonly term: number }) => string;
-  /** Whether it comes with every entry, so that load makes thousands a second. */
+  /** Whether the event is emitted per entry, which means thousands per second under load. */
   readonly isFlow?: true;
 }
 
-/** Ties the sentence of a kind to the types of its facts. */
+/** Infers the parameter types of a kind's description from its fields. */
 export function kind<const F extends Facts>(definition: Kind<F>): Kind<F> {
   return definition;
 }
@@ -39,7 +39,7 @@ export const flag = (about: string): Fact<boolean> => ({ type: "boolean", about 
 export const string = (about: string): Fact<string> => ({ type: "string", about });
 /** Milliseconds may have a fraction. */
 export const millis = (about: string): Fact<number> => ({ type: "number", about });
-/** An integer, or null where there is none. */
+/** An integer or null. */
 export const integerOrNone = (about: string): Fact<number | null> => ({ type: "integer", about, mayBeNone: true });
 
 export function choice<const C extends string>(about: string, choices: readonly C[]): Fact<C> {

@@ -1,4 +1,4 @@
-/** The events of the log: entries on their way to all nodes (§5.3), and snapshots (§7). */
+/** The events of log replication (§5.3) and snapshots (§7). */
 import { integer, integerOrNone, integers, kind } from "./facts.ts";
 import { bytesText, entriesText, listText } from "./phrases.ts";
 

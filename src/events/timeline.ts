@@ -1,6 +1,6 @@
 /**
- * Events of all nodes in one order: each node's own stay as they are, and no event stands before one that made it possible,
- * however wrong the clocks are. Where neither decides, time does, after clocks that contradict the causes were corrected.
+ * Merges the events of all nodes in causal order, regardless of clock skew. Each node's events keep their order.
+ * Concurrent events are ordered by their timestamps, corrected for the estimated skew.
  */
 import { assert } from "../lib/assert.ts";
 import { RingQueue } from "../lib/ring_queue.ts";
@@ -13,15 +13,15 @@ import type { ReceivedEvent } from "./event_json.ts";
 const rememberedMax = 50_000;
 
 export class Timeline {
-  /** By node, the events that were not taken yet, in order. */
+  /** The pending events of each node, in order. */
   private readonly waiting = new Map<number, RingQueue<ReceivedEvent>>();
   private readonly remembered = new RingQueue<NodeEvent>();
   private causes = new Causes();
   private readonly clocks = new Clocks();
-  /** What must be taken before an event that waits. */
+  /** The causes that must be taken before each pending event. */
   private readonly blockers = new Map<NodeEvent, readonly NodeEvent[]>();
 
-  /** Events of one node come in their order. */
+  /** The events of each node must be added in order. */
   add(event: ReceivedEvent): void {
     const { known, json } = event;
     const queue = this.waiting.get(json.node) ?? new RingQueue<ReceivedEvent>();
@@ -38,7 +38,7 @@ export class Timeline {
     return time + this.clocks.lagOf(json.node);
   }
 
-  /** The next events in order, until all that are due are among them; those that have to come before them are taken as well. */
+  /** Takes events in order until all due events are included, together with the events that must precede them. */
   take(isDue: (event: ReceivedEvent) => boolean = () => true): readonly ReceivedEvent[] {
     let due = 0;
     for (const queue of this.waiting.values()) for (let i = 0; i < queue.length; i++) if (isDue(queue.at(i))) due++;
@@ -65,7 +65,7 @@ export class Timeline {
   private next(): ReceivedEvent {
     const heads = [...this.waiting.values()].flatMap((queue) => queue.peek() ?? []);
     const free = heads.filter(({ known }) => known === null || !this.isBlocked(known));
-    // Nodes that contradict each other about what happened do not keep the timeline from going on.
+    // Contradictory events must not block the timeline.
     const candidates = free.length > 0 ? free : heads;
     const [first, ...others] = candidates;
     assert(first !== undefined, "took an event where none waits");
@@ -79,7 +79,7 @@ export class Timeline {
     return this.blockers.get(event)?.some((cause) => this.blockers.has(cause)) === true;
   }
 
-  /** Keeps a timeline that is followed for days from growing. */
+  /** Bounds the memory of a timeline that is followed for days. */
   private forget(): void {
     if (this.remembered.length <= rememberedMax) return;
     while (this.remembered.length > rememberedMax / 2) this.remembered.shift();

@@ -1,13 +1,13 @@
-/** Which kinds of events a list of names stands for. */
+/** Resolves the names in an event filter to kinds. */
 import { type EventKind, kinds, topics } from "./event.ts";
 
 /** All kinds, in the order of the manual. */
 export const allKinds = Object.keys(kinds) as readonly EventKind[];
 
-/** The names that a list may have: topics, each for all of its kinds, and kinds. */
+/** The names that a filter accepts: topics and kinds. */
 export const kindNames: readonly string[] = [...Object.keys(topics), ...allKinds];
 
-/** The kinds that `name` stands for, in any letter case; none for a name that does not exist. */
+/** The kinds that `name` selects, ignoring case; empty for an unknown name. */
 export function kindsNamed(name: string): readonly EventKind[] {
   const plain = name.trim().toLowerCase().replaceAll(/[_ ]/g, "-");
   const topic = Object.entries(topics).find(([topic]) => topic === plain);

@@ -1,9 +1,9 @@
-/** What is under way in one direction of a slow link. Each line has a timer of its own, so that none waits for another. */
+/** The messages in flight in one direction of a delayed link. Each line has its own timer. */
 import type { Random } from "../lib/random.ts";
 import type { Timers } from "../lib/deadlines.ts";
 import type { Trouble } from "./link_faults.ts";
 
-/** How much may be under way at once: far more than a leader sends before it waits for an answer. */
+/** The limit of what may be in flight. It is far above a leader's replication window. */
 const waitingMax = 10_000;
 
 interface Item {
@@ -18,13 +18,16 @@ export class DelayLine {
   private readonly waiting: Item[] = [];
   private cancelTimer: (() => void) | null = null;
 
-  /** With `isOrdered` nothing overtakes what left before it, as in a stream. */
+  /** With `isOrdered`, messages arrive in the order in which they were sent, as on a stream. */
   constructor(timers: Timers, isOrdered: boolean) {
     this.timers = timers;
     this.isOrdered = isOrdered;
   }
 
-  /** Calls `arrive` after `delayMs`, or later where the order demands it. False when too much is under way: it is lost. */
+  /**
+   * Calls `arrive` after `delayMs`, or later to keep the order. Returns false and drops the message if the line is
+   * full.
+   */
   push(delayMs: number, arrive: () => void): boolean {
     const { waiting } = this;
     if (waiting.length >= waitingMax) return false;
@@ -37,14 +40,14 @@ export class DelayLine {
     return true;
   }
 
-  /** Lets everything arrive at once, in its order. */
+  /** Delivers all messages immediately, in order. */
   release(): void {
     const released = this.waiting.splice(0);
     this.setTimer();
     for (const { arrive } of released) arrive();
   }
 
-  /** Loses everything. */
+  /** Drops all messages. */
   clear(): void {
     this.waiting.length = 0;
     this.setTimer();
@@ -65,7 +68,7 @@ export class DelayLine {
   }
 }
 
-/** How long one thing takes over a link with this delay. Draws only where there is something to decide. */
+/** The delay of one message. Draws a random number only if the link has jitter. */
 export function delayOf({ delayMs, jitterMs }: Trouble, random: Random): number {
   return jitterMs === 0 ? delayMs : Math.max(0, delayMs + jitterMs * (2 * random.next() - 1));
 }

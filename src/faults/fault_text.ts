@@ -1,4 +1,4 @@
-/** What is broken between nodes, as people read it: a row for each link, or for each direction where they differ. */
+/** Formats link faults: one row per link, or per direction if the two directions differ. */
 import type { LinkFault } from "./link_faults.ts";
 
 /** All in one line: `1 ↔ 2 cut; 2 → 3 delay 50ms`. */
@@ -8,7 +8,7 @@ export function faultLine(faults: readonly LinkFault[]): string {
     .join("; ");
 }
 
-/** The links that are broken, each with what is wrong with it. */
+/** The faulty links, each with a description of its faults. */
 export function faultRows(faults: readonly LinkFault[]): readonly (readonly [link: string, fault: string])[] {
   return faults.flatMap((fault): readonly (readonly [string, string])[] => {
     const { from, to } = fault;

@@ -1,6 +1,6 @@
 /**
- * What broken links do to the requests that nodes send to each other's service ports. Those travel on TCP: what is lost is
- * sent again, and a cut in either direction ends the connection. Requests of clients do not come here.
+ * Applies link faults to requests between the service ports of nodes. These use TCP, so lost data is retransmitted and
+ * a cut in either direction ends the connection. Client requests are not affected.
  */
 import type { RpcOutcome } from "../client/rpc/connection.ts";
 import type { Timers } from "../lib/deadlines.ts";
@@ -20,7 +20,7 @@ export interface FaultyRequestsOptions {
   readonly random: Random;
 }
 
-/** The wait of Linux before it sends a lost segment again; it doubles each time. Milliseconds. */
+/** Linux's initial retransmission timeout in milliseconds. It doubles with each retransmission. */
 const repeatMs = 200;
 
 export class FaultyRequests {
@@ -35,7 +35,7 @@ export class FaultyRequests {
     });
   }
 
-  /** Does what `send` does, over the link to `peer`: `done` is called exactly once, within the time that the request names. */
+  /** Runs `send` over the link to `peer`. Calls `done` exactly once, within the request's timeout. */
   forward(peer: NodeId, request: Request, send: (request: Request, done: Done) => void, done: Done): void {
     const { timers, self } = this.options;
     const deadline = timers.now() + request.timeoutMs;
@@ -67,7 +67,9 @@ export class FaultyRequests {
     });
   }
 
-  /** The same for a request that `ask` makes by `fetch`: rejects as that does when a connection is refused or breaks. */
+  /**
+   * The same for a request that `ask` makes with `fetch`. Rejects like `fetch` if the connection is refused or breaks.
+   */
   async ask<T>(peer: NodeId, ask: () => Promise<T>): Promise<T> {
     const { self } = this.options;
     if (!(await this.passes({ from: self, to: peer }))) {
@@ -84,7 +86,7 @@ export class FaultyRequests {
     });
   }
 
-  /** Calls `arrive` once something has come over the link, with false where there is no connection. */
+  /** Calls `arrive` once data has crossed the link, or with false if there is no connection. */
   private carry(direction: Direction, arrive: (isThere: boolean) => void): void {
     const { faults, random, timers } = this.options;
     const trouble = faults.of(direction);

@@ -1,6 +1,6 @@
 /**
- * A transport whose links can be broken: it loses, delays and cuts messages by peer and direction, and leaves all others
- * to the transport under it. The sender delays and loses; a cut holds at both ends, whichever hears of it first.
+ * Wraps a transport to drop, delay and cut messages by peer and direction. The sender applies delays and loss. A cut
+ * takes effect as soon as either end knows of it.
  */
 import type { Timers } from "../lib/deadlines.ts";
 import type { Random } from "../lib/random.ts";
@@ -13,9 +13,9 @@ export interface FaultyTransportOptions {
   readonly self: NodeId;
   readonly faults: LinkFaults;
   readonly timers: Timers;
-  /** Decides what is lost and how delays vary. */
+  /** The source of random loss and jitter. */
   readonly random: Random;
-  /** Whether delayed messages keep their order, as they do in a stream; else jitter mixes them. */
+  /** Whether delayed messages keep their order, as on a stream. Otherwise jitter reorders them. */
   readonly isOrdered: boolean;
 }
 
@@ -24,7 +24,7 @@ export class FaultyTransport implements Transport {
   onPeerDown: (peer: NodeId) => void = () => undefined;
   private readonly inner: Transport;
   private readonly options: FaultyTransportOptions;
-  /** By receiver. Empty whenever no fault holds, so that nothing overtakes what was delayed. */
+  /** By receiver. Flushed when the faults end, so that new messages cannot overtake delayed ones. */
   private readonly lines = new Map<NodeId, DelayLine>();
   private dropped = 0;
 

@@ -1,4 +1,4 @@
-/** What is broken between nodes on purpose: a record for each direction of a link, and how one looks up its own. */
+/** Injected network faults, with one record per direction of a link. */
 import type { NodeId } from "../raft/mod.ts";
 
 /** One direction of the link between two nodes. */
@@ -7,15 +7,15 @@ export interface Direction {
   readonly to: NodeId;
 }
 
-/** What can be wrong with it. */
+/** The faults of one direction. */
 export interface Trouble {
-  /** Whether nothing arrives. */
+  /** Whether all messages are dropped. */
   readonly cut: boolean;
-  /** How much later everything arrives. Milliseconds. */
+  /** The added latency in milliseconds. */
   readonly delayMs: number;
-  /** By how much the delay varies, up and down: at most the delay. Milliseconds. */
+  /** The maximum deviation from the delay in milliseconds. It never exceeds the delay. */
   readonly jitterMs: number;
-  /** The share that is lost, from 0 to 1. */
+  /** The loss rate, from 0 to 1. */
   readonly drop: number;
 }
 
@@ -23,7 +23,7 @@ export interface LinkFault extends Direction, Trouble {}
 
 const none: Trouble = { cut: false, delayMs: 0, jitterMs: 0, drop: 0 };
 
-/** The faults after `change` has come to each of `directions`; what is then in order is left out. */
+/** Applies `change` to each of `directions`, and omits the directions that no longer have a fault. */
 export function withTrouble(
   faults: readonly LinkFault[],
   directions: readonly Direction[],
@@ -39,7 +39,7 @@ export function withTrouble(
     .sort((a, b) => a.from - b.from || a.to - b.to);
 }
 
-/** The faults that hold now, for everything that carries something between nodes. */
+/** The active faults, shared by the transport and by requests between nodes. */
 export class LinkFaults {
   private faults: ReadonlyMap<string, LinkFault> = new Map();
   private readonly listeners: (() => void)[] = [];
@@ -52,7 +52,7 @@ export class LinkFaults {
     return this.faults.size === 0;
   }
 
-  /** Puts `faults` in the place of all that held before. */
+  /** Replaces all active faults. */
   replace(faults: readonly LinkFault[]): void {
     this.faults = new Map(faults.map((fault) => [nameOf(fault), fault]));
     for (const listener of this.listeners) listener();

@@ -1,4 +1,4 @@
-/** The certificates of a local cluster that speaks TLS: made with its first start, and anew before they expire. */
+/** The certificates of a local cluster with TLS. They are issued at the first start and renewed before they expire. */
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { readSigner, writeAuthority, writeCertificate } from "../net/tls/authority_files.ts";
@@ -9,10 +9,10 @@ import type { ServerAddress } from "./server_list.ts";
 
 const authorityDays = 3650;
 const days = 365;
-/** A certificate that ends sooner is made anew with the next start. Milliseconds. */
+/** A start renews a certificate that expires within this many milliseconds. */
 const remainingMsMin = 30 * 86_400_000;
 
-/** Makes what is missing: the authority, a certificate for each node, and that of the user, `admin`. */
+/** Creates the missing files: the CA, a certificate for each node, and one for the user `admin`. */
 export async function makeCertificates(
   { tlsDirectory: directory }: Layout,
   servers: readonly ServerAddress[],

@@ -1,6 +1,6 @@
 /**
- * A cluster of node processes on this machine. The truth is on disk, in files and locks, so that any number of
- * processes may look at one cluster and act on it; this class remembers only the children that it started.
+ * A cluster of node processes on this machine. Its state is in files and locks, so any number of processes can inspect
+ * and change it. This class remembers only the children that it started.
  */
 import { accessSync, constants, mkdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
@@ -24,30 +24,30 @@ import { type NodeChild, spawnNode } from "./spawn.ts";
 import { replaceFile } from "./state_file.ts";
 import { waitFor, waitUntil } from "./wait.ts";
 
-/** One node as it is now. */
+/** The current state of one node. */
 export interface NodeState {
   readonly server: ServerAddress;
   /** The process that serves its data; null when none does. */
   readonly process: NodeFile | null;
-  /** Whether that process stands still, and so says nothing. */
+  /** Whether the process is paused, in which case it cannot respond. */
   readonly isPaused: boolean;
-  /** What it says; null when it does not run or does not answer. */
+  /** The node's status; null if it is not running or does not respond. */
   readonly view: NodeView | null;
 }
 
 /** Why a node could not be started, with the end of its log. */
 export interface StartFailure {
   readonly id: number;
-  /** To follow "node N": "ended with status 9". */
+  /** A phrase that follows "node N", such as "exited with status 9". */
   readonly reason: string;
   readonly log: readonly string[];
 }
 
-/** The name that local clusters give themselves. */
+/** The cluster name of all local clusters. */
 const clusterName = "demo";
-/** How much of its log tells why a node failed. Lines. */
+/** The number of log lines that are shown when a node fails. */
 const failureLogLines = 10;
-/** How long a start waits for a majority where links are broken, so that there may never be one. Milliseconds. */
+/** How many milliseconds a start waits for a majority while injected faults may prevent one. */
 const brokenPatienceMs = 3000;
 
 export class LocalCluster {
@@ -55,10 +55,10 @@ export class LocalCluster {
   private readonly runtime: Pick<Runtime, "nodeEnvironment" | "openSqlite" | "self">;
   private readonly isBreakable: boolean;
   private readonly children = new Map<number, NodeChild>();
-  /** What each child has logged, as far as it was not read. */
+  /** The unread part of each child's log. */
   private readonly logs = new Map<number, LogFile>();
 
-  /** `directory` is absolute; it is created when the cluster is started. The links between the nodes can be broken if `isBreakable`. */
+  /** `directory` is absolute, and is created at the first start. `isBreakable` enables fault injection. */
   constructor(
     directory: string,
     runtime: Pick<Runtime, "nodeEnvironment" | "openSqlite" | "self">,
@@ -69,14 +69,14 @@ export class LocalCluster {
     this.isBreakable = isBreakable;
   }
 
-  /** What was last started here; null when nothing was. Says nothing about what still runs. */
+  /** The configuration of the last start, or null. The nodes may have stopped since. */
   file(): ClusterFile | null {
     return readClusterFile(this.layout);
   }
 
   /**
-   * The right to start and stop nodes, until it is released or its holder dies; null while another
-   * process has it. Creates the directory.
+   * Takes the lock for starting and stopping nodes, and creates the directory. Returns null if another process holds
+   * the lock. The lock is released when its holder dies.
    */
   tryLock(): DirectoryLock | null {
     const { directory } = this.layout;
@@ -89,17 +89,17 @@ export class LocalCluster {
     return this.lockOn(directory);
   }
 
-  /** The right to change what is broken; null while another process has it. The directory of faults must exist. */
+  /** Takes the lock for changing faults; null if another process holds it. The faults directory must exist. */
   tryLockFaults(): DirectoryLock | null {
     return this.lockOn(this.layout.faultsDirectory);
   }
 
-  /** The same, but waits until `deadline`; null when another process still has it then. */
+  /** The same, but waits for the lock until `deadline`. */
   lock(deadline: number): Promise<DirectoryLock | null> {
     return waitFor(deadline, () => this.tryLock());
   }
 
-  /** Whether the nodes belong to a process that runs in some foreground. */
+  /** Whether a foreground process owns the nodes. */
   hasOwner(): boolean {
     if (this.file()?.mode !== "foreground") return false;
     const lock = this.tryLock();
@@ -107,7 +107,7 @@ export class LocalCluster {
     return lock === null;
   }
 
-  /** How its nodes are spoken to. */
+  /** The TLS settings for connecting to the nodes. */
   get security(): Security {
     return this.file()?.secure === true ? new ClientFiles(demoTlsPaths(this.layout.directory)) : plainHttp;
   }
@@ -122,7 +122,7 @@ export class LocalCluster {
     return (this.file()?.servers ?? []).flatMap(({ id }) => this.process(id) ?? []);
   }
 
-  /** Looks at every node, and asks those that run. */
+  /** Inspects every node, and queries the running ones for their status. */
   async states(): Promise<readonly NodeState[]> {
     const servers = this.file()?.servers ?? [];
     const { security } = this;
@@ -142,8 +142,8 @@ export class LocalCluster {
   }
 
   /**
-   * Writes down what is about to run, starts the nodes that do not run yet, and waits until all of them can serve.
-   * At `deadline` a majority is enough. The lock must be held. Null when it worked.
+   * Records the configuration, starts the stopped nodes, and waits until all are ready. At `deadline`, a majority is
+   * enough. The caller must hold the lock. Returns null on success.
    */
   async start(file: ClusterFile, deadline: number): Promise<StartFailure | null> {
     if (file.secure === true) {
@@ -177,7 +177,7 @@ export class LocalCluster {
     return this.failure(late, "was not ready in time");
   }
 
-  /** Whether node `id` can serve. What answers at its port may belong to another cluster, which was faster to take it. */
+  /** Whether node `id` is ready. Checks the cluster too, because another cluster may have taken the port first. */
   private async isReady({ id, service }: ServerAddress): Promise<boolean> {
     const endpoint = formatHostPort(service);
     const { security } = this;
@@ -186,7 +186,7 @@ export class LocalCluster {
     return pid !== undefined && (await nodeView(endpoint, security))?.pid === pid;
   }
 
-  /** Starts one node that does not run, with `flags` besides those that all local nodes have. The lock must be held. */
+  /** Starts a stopped node, with `flags` in addition to the common ones. The caller must hold the lock. */
   async startNode(id: number, file: Omit<ClusterFile, "startedAt">, flags: readonly string[] = []): Promise<NodeChild> {
     const { servers, mode, transport, secure = false } = file;
     const etcdPort = etcdPorts(file)[id - 1];
@@ -210,7 +210,7 @@ export class LocalCluster {
     return child;
   }
 
-  /** Waits until a node that {@link startNode} started answers, with or without a leader. Null when it does. */
+  /** Waits until a node from {@link startNode} responds, with or without a leader. Returns null on success. */
   async nodeServes({ id, service }: ServerAddress, deadline: number): Promise<StartFailure | null> {
     const child = this.children.get(id);
     assert(child !== undefined, "waiting for a process that is no child");
@@ -221,24 +221,24 @@ export class LocalCluster {
     return reason === null ? null : this.failure(id, reason);
   }
 
-  /** A failure of node `id`, with what it logged last: since we have started it, if we have. */
+  /** Describes a failure of node `id` with its last log lines, only those of this run if this process started it. */
   failure(id: number, reason: string): StartFailure {
     const lines = this.logs.get(id)?.newLines() ?? new LogFile(this.layout.nodeLog(id)).lastLines(failureLogLines);
     return { id, reason, log: lines.slice(-failureLogLines) };
   }
 
-  /** Lets every node that is paused go on. */
+  /** Resumes all paused nodes. */
   wakeAll(): void {
     for (const { pid } of this.running()) signalProcess(pid, "SIGCONT");
   }
 
-  /** Ends nodes as a power cut would. Throws LOCAL_RESOURCE when one is still there at `deadline`. */
+  /** Kills nodes with SIGKILL. Throws LOCAL_RESOURCE if one is still running at `deadline`. */
   async kill(nodes: readonly NodeFile[], deadline: number): Promise<void> {
     const gone = await Promise.all(nodes.map((node) => killNode(node, deadline)));
     if (gone.includes(false)) throw cannotEnd(nodes.filter((_, at) => gone[at] === false));
   }
 
-  /** Ends nodes in order, and by force those that take too long. Throws LOCAL_RESOURCE when that does not help. */
+  /** Stops nodes gracefully, and kills those that take too long. Throws LOCAL_RESOURCE if one survives. */
   async stop(nodes: readonly { readonly pid: number }[]): Promise<void> {
     const ended = await Promise.all(nodes.map((node) => stopNode(node, performance.now() + stopMs)));
     const remaining = nodes.filter((_, at) => ended[at] === false);
@@ -246,27 +246,27 @@ export class LocalCluster {
     if (gone.includes(false)) throw cannotEnd(remaining.filter((_, at) => gone[at] === false));
   }
 
-  /** Ends the nodes that this process started. */
+  /** Stops the nodes that this process started. */
   async stopChildren(): Promise<void> {
     await this.stop([...this.children.values()].filter(({ end }) => end === null));
   }
 
-  /** Ends all nodes, also those that another command started, and tells other commands that nothing runs here. */
+  /** Stops all nodes, including those of other commands, and records that the cluster is down. */
   async stopAll(): Promise<void> {
     rmSync(this.layout.endpointsFile, { force: true });
     const file = this.file();
     if (file !== null) writeClusterFile(this.layout, { ...file, mode: "down" });
-    await this.stopChildren(); // some may serve nothing yet
+    await this.stopChildren(); // some may not have opened their data directory yet
     await this.stop(this.running());
   }
 
-  /** Whether links are cut, slow or bad, or nodes paused, on purpose. */
+  /** Whether link faults are injected or nodes are paused. */
   private isBroken(): boolean {
     if (!this.isBreakable) return false;
     return readFaults(this.layout.faultsDirectory).length > 0 || this.running().some(({ pid }) => processIsPaused(pid));
   }
 
-  /** How many nodes can serve is unknown then: waits until all that are not paused answer, and a little for a majority. */
+  /** Faults may keep nodes from becoming ready. Waits until the unpaused nodes respond, then briefly for a majority. */
   private async answersWhileBroken(servers: readonly ServerAddress[], deadline: number): Promise<StartFailure | null> {
     const waiting = new Map(servers.map((server) => [server.id, formatHostPort(server.service)]));
     const { security } = this;
@@ -309,7 +309,7 @@ export class LocalCluster {
     replaceFile(this.layout.endpointsFile, lines.join(""));
   }
 
-  /** How our child for node `id` ended, to follow "node N"; null while it runs or when it is not ours. */
+  /** How the child for node `id` exited, as a phrase that follows "node N"; null if it runs or is not our child. */
   private ended(id: number): string | null {
     const end = this.children.get(id)?.end ?? null;
     if (end === null) return null;
@@ -317,7 +317,7 @@ export class LocalCluster {
   }
 }
 
-/** The node that leads: of those that say so, the one with the newest term. Null when none does. */
+/** The node that reports itself as leader with the highest term, or null. */
 export function leaderOf(states: readonly NodeState[]): number | null {
   const leaders = states.flatMap(({ view }) => (view?.role === "leader" ? [view] : []));
   return leaders.toSorted((a, b) => b.term - a.term)[0]?.id ?? null;

@@ -1,4 +1,4 @@
-/** `cluster.json`: which nodes a local cluster was last started with, where, and which kind of process owns them. It outlives them. */
+/** `cluster.json`: the nodes, addresses and owner of a local cluster's last start. The file outlives the nodes. */
 import type { Layout } from "./layout.ts";
 import { formatServers, parseServers, type ServerAddress } from "./server_list.ts";
 import { readJsonObject, replaceFile } from "./state_file.ts";
@@ -6,11 +6,11 @@ import { readJsonObject, replaceFile } from "./state_file.ts";
 export interface ClusterFile {
   readonly mode: ClusterMode;
   readonly servers: readonly ServerAddress[];
-  /** What carries the messages between the nodes. */
+  /** The peer transport. */
   readonly transport: TransportKind;
-  /** Whether its nodes speak TLS, with certificates of their own. */
+  /** Whether the nodes use TLS, with generated certificates. */
   readonly secure?: boolean;
-  /** Where the first node serves the API of etcd, each other one on the next port; left out where none does. */
+  /** The etcd port of the first node; the others use the following ports. Absent if the etcd API is off. */
   readonly etcdPort?: number;
   /** As ISO 8601. */
   readonly startedAt: string;
@@ -35,7 +35,7 @@ export function writeClusterFile(layout: Layout, file: ClusterFile): void {
   );
 }
 
-/** What was last started here; null when nothing ever was. */
+/** The configuration of the last start; null if the cluster was never started. */
 export function readClusterFile(layout: Layout): ClusterFile | null {
   const object = readJsonObject(layout.clusterFile);
   if (object === null) return null;
@@ -50,7 +50,7 @@ export function readClusterFile(layout: Layout): ClusterFile | null {
   };
 }
 
-/** Where the nodes of a cluster serve the API of etcd, in the order of their ids. */
+/** The etcd ports of the nodes, in the order of their ids. */
 export function etcdPorts({ servers, etcdPort }: Pick<ClusterFile, "servers" | "etcdPort">): readonly number[] {
   return etcdPort === undefined ? [] : servers.map(({ id }) => etcdPort + id - 1);
 }

@@ -1,6 +1,6 @@
 /**
- * Orders to the demo that a node belongs to. The node runs `proa demo` as a process of its own, so that locks, owner and
- * limits are those of the command line, and so that an order to kill this very node is carried out.
+ * Runs demo commands on behalf of a node. The node spawns `proa demo`, so the command line's locks, owner and limits
+ * apply, and a command that kills this node still completes.
  */
 import { spawn } from "node:child_process";
 import { dirname } from "node:path";
@@ -23,14 +23,14 @@ export class DemoDesk {
     private readonly self: readonly string[],
   ) {}
 
-  /** For the demo whose directory of faults this is; null where it is none of a demo. `self` runs proa. */
+  /** Opens the demo that owns this faults directory; null if no demo does. `self` is the command that runs proa. */
   static of(faultsDirectory: string, self: readonly string[]): DemoDesk | null {
     const layout = new Layout(dirname(faultsDirectory));
     const isOurs = layout.faultsDirectory === faultsDirectory && readClusterFile(layout) !== null;
     return isOurs ? new DemoDesk(layout, self) : null;
   }
 
-  /** What is broken on purpose, and what became of the process of each node. Cheap enough to be asked twice a second. */
+  /** The injected faults and the state of each node's process. Cheap enough to poll twice a second. */
   state(): object {
     const nodes = (readClusterFile(this.layout)?.servers ?? []).map(({ id }) => {
       const file = readNodeFile(this.layout.nodeDirectory(id));
@@ -40,7 +40,7 @@ export class DemoDesk {
     return { directory: this.layout.directory, links: readFaults(this.layout.faultsDirectory).map(faultJson), nodes };
   }
 
-  /** Runs `proa demo` with `words`, and ends when it does. Rejects where it cannot be started. */
+  /** Runs `proa demo` with `words` and waits for it to exit. Rejects if it cannot be started. */
   run(words: readonly string[]): Promise<DemoEnd> {
     const [program = "", ...first] = this.self;
     const args = [...first, "demo", ...words, "--json", "--dir", this.layout.directory];
@@ -63,7 +63,7 @@ export class DemoDesk {
   }
 }
 
-/** Without the settings of commands: the order says all that it needs. */
+/** The environment without proa's variables, because the arguments specify everything. */
 function plainEnvironment(): NodeJS.ProcessEnv {
   return Object.fromEntries(Object.entries(process.env).filter(([name]) => !name.startsWith("PROA_")));
 }

@@ -8,7 +8,7 @@ export interface DemoServices {
   readonly isSecure: boolean;
 }
 
-/** What a running demo has written down; null when none runs, or when its file is not what a demo writes. */
+/** The endpoints that a running demo has recorded; null if no demo runs or its file is malformed. */
 export function demoServices(env: PathEnvironment): DemoServices | null {
   const path = demoEndpointsFile(env);
   if (path === null) return null;

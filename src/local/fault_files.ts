@@ -1,6 +1,6 @@
 /**
- * The directory of faults: what is broken between the nodes of this machine (`links.json`), and the secret that orders to
- * them need (`secret`). Nodes read both, commands write them.
+ * The faults directory: the injected link faults (`links.json`) and the secret that authorizes changes (`secret`).
+ * Commands write both files, and nodes read them.
  */
 import { randomBytes } from "node:crypto";
 import { existsSync, mkdirSync, readFileSync } from "node:fs";
@@ -11,20 +11,20 @@ import { isRecord } from "../lib/json.ts";
 import { errorCode } from "../lib/system_errors.ts";
 import { isPositiveInteger, readJsonObject, replaceFile } from "./state_file.ts";
 
-/** One direction of a link as files, the service port and `--json` show it. */
+/** One direction of a link, as it appears in files, HTTP responses and `--json`. */
 export interface LinkFaultJson {
   readonly from: number;
   readonly to: number;
   readonly cut: boolean;
   readonly delay_ms: number;
   readonly jitter_ms: number;
-  /** The share that is lost, from 0 to 1. */
+  /** The loss rate, from 0 to 1. */
   readonly drop: number;
 }
 
 /**
- * Makes the directory and its secret where they are missing, and returns the secret. Only this user can read it.
- * Processes that start at the same moment may each make one: the last one holds, so ask again each time.
+ * Creates the directory and its secret if they are missing, and returns the secret. Only this user can read it.
+ * Concurrent processes may each create a secret and the last write wins, so callers must not cache it.
  */
 export function secretIn(directory: string): string {
   try {
@@ -46,7 +46,7 @@ function keepSecret(directory: string): string {
   return readFileSync(path, "utf8").trim();
 }
 
-/** What is broken; nothing where no command ever said so. Throws LOCAL_RESOURCE when the file is damaged. */
+/** The injected faults; empty if there is no file. Throws LOCAL_RESOURCE if the file is corrupt. */
 export function readFaults(directory: string): readonly LinkFault[] {
   const path = join(directory, "links.json");
   const { links } = readJsonObject(path) ?? { links: [] };

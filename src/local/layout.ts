@@ -8,7 +8,7 @@ export class Layout {
   /** @param directory an absolute path. */
   constructor(readonly directory: string) {}
 
-  /** What runs here: see {@link ClusterFile}. */
+  /** The configuration of the last start: see {@link ClusterFile}. */
   get clusterFile(): string {
     return join(this.directory, "cluster.json");
   }
@@ -18,7 +18,7 @@ export class Layout {
     return join(this.directory, "endpoints");
   }
 
-  /** What was typed at the prompt, a line each. */
+  /** The history of the prompt, one command per line. */
   get historyFile(): string {
     return join(this.directory, "history");
   }
@@ -28,12 +28,12 @@ export class Layout {
     return join(this.directory, "requests");
   }
 
-  /** Which links are broken on purpose, and the secret of such orders: see src/local/fault_files.ts. */
+  /** The injected link faults and their secret: see src/local/fault_files.ts. */
   get faultsDirectory(): string {
     return join(this.directory, "faults");
   }
 
-  /** The authority of a cluster that speaks TLS, and the certificates of its nodes and of its user. */
+  /** The CA, and the certificates of the nodes and the user, if the cluster uses TLS. */
   get tlsDirectory(): string {
     return demoTlsDirectory(this.directory);
   }
@@ -56,7 +56,7 @@ export class Layout {
     return this.idsIn(/^n([1-9][0-9]*)\.log$/);
   }
 
-  /** Whether node `id` was ever started to the point where its directory became its own. */
+  /** Whether node `id` has initialized its data directory. */
   nodeHasData(id: number): boolean {
     return existsSync(join(this.nodeDirectory(id), "identity.json"));
   }

@@ -1,16 +1,16 @@
-/** Where a node listens when that is not where others reach it: in a container, behind NAT, on every interface. Looks nothing up. */
+/** Parses bind addresses, which differ from advertised addresses in containers and behind NAT. Resolves no names. */
 import { ProaError } from "../lib/errors.ts";
 import { formatHostPort, type HostPort } from "./server_list.ts";
 
 export interface ListenAddress {
   /** A name or an address; an IPv6 address without its brackets. */
   readonly host: string;
-  /** Null for the port by which others reach the node. */
+  /** Null means the advertised port. */
   readonly port: number | null;
 }
 
 const portMax = 65_535;
-/** All addresses of this machine, those of IPv4 included. */
+/** The wildcard address, which includes IPv4. */
 const everywhere = "::";
 
 /** Reads `0.0.0.0`, `0.0.0.0:4001`, `[::]:4001`, `:4001` (every interface), or a URL with one of them. Throws USAGE. */
@@ -34,17 +34,17 @@ export function parseListenAddress(text: string): ListenAddress {
   return { host: host === "" || host === "*" ? everywhere : host, port };
 }
 
-/** The text that {@link parseListenAddress} reads back as the same. */
+/** The inverse of {@link parseListenAddress}. */
 export function formatListenAddress({ host, port }: ListenAddress): string {
   return port === null ? host : formatHostPort({ host, port });
 }
 
-/** What to open for a node that others reach at `address`. */
+/** The address to bind for a node that advertises `address`. */
 export function listenAt(address: HostPort, listen: ListenAddress | null): HostPort {
   return listen === null ? address : { host: listen.host, port: listen.port ?? address.port };
 }
 
-/** How programs on this machine reach what listens at `address`. */
+/** The address at which local programs reach a socket bound to `address`. */
 export function reachedHere({ host, port }: HostPort): HostPort {
   return { host: host === "0.0.0.0" || host === "::" ? "127.0.0.1" : host, port };
 }

@@ -1,15 +1,15 @@
-/** The end of a log file, and what is appended to it later: whole lines only, however large the file is. */
+/** Reads the tail of a log file of any size, and the lines appended later. Returns only complete lines. */
 import { closeSync, fstatSync, openSync, readSync } from "node:fs";
 import { hasCode } from "../lib/system_errors.ts";
 
-/** How much of a file's end is looked at. Bytes; some 10,000 lines. */
+/** How many bytes are read from the end of the file: about 10,000 lines. */
 const tailBytesMax = 1024 * 1024;
 const newline = 0x0a;
 
 /** A file that grows at its end. It need not exist yet. */
 export class LogFile {
   private readonly path: string;
-  /** Where the first line begins that was not handed out. */
+  /** The offset of the first line that has not been returned. */
   private position = 0;
 
   constructor(path: string) {
@@ -20,16 +20,16 @@ export class LogFile {
   lastLines(count: number): readonly string[] {
     const range = readRange(this.path, (size) => Math.max(0, size - tailBytesMax));
     const lines = this.wholeLines(range);
-    if (range.start > 0) lines.shift(); // its beginning is out of reach
+    if (range.start > 0) lines.shift(); // the first line may be incomplete
     return count === 0 ? [] : lines.slice(-count);
   }
 
-  /** Leaves out what is there now. */
+  /** Skips the current content. */
   skipToEnd(): void {
     this.position = readRange(this.path, (size) => size).start;
   }
 
-  /** The lines that were completed since the last call of any kind. Begins anew when the file was cut. */
+  /** The lines completed since the last call of any method. Starts over if the file was truncated. */
   newLines(): readonly string[] {
     return this.wholeLines(readRange(this.path, (size) => (size < this.position ? 0 : this.position)));
   }
@@ -43,7 +43,7 @@ export class LogFile {
 
 interface FileRange {
   readonly bytes: Buffer;
-  /** Where in the file they begin. */
+  /** The file offset of the first line. */
   readonly start: number;
 }
 

@@ -1,6 +1,6 @@
 /**
- * A relay before the replicate port of each node of a local cluster, which loses a share of what passes: datagrams for
- * good, segments of TCP until they have come again. It does not read what passes, and knows no nodes.
+ * Relays in front of the peer ports of a local cluster that simulate packet loss. They drop datagrams, and delay TCP
+ * data until its simulated retransmission. They do not parse the traffic.
  */
 import { connect, createServer, type Server, type Socket } from "node:net";
 import { assert } from "../lib/assert.ts";
@@ -12,13 +12,13 @@ import type { HostPort } from "./server_list.ts";
 
 export interface RelayOptions {
   readonly transport: TransportKind;
-  /** Which share of all packets is lost: from 0 to below 1. */
+  /** The packet loss rate, at least 0 and below 1. */
   readonly lossRate: number;
   readonly random: Random;
   readonly runtime: Pick<Runtime, "openUdp">;
 }
 
-/** How much of a stream a relay holds before it reads no more of it: about what a socket holds. Bytes. */
+/** A relay stops reading a stream once it holds this many bytes, about the size of a socket buffer. */
 const heldBytesMax = 4 * 1024 * 1024;
 
 export class LossyRelays {
@@ -74,7 +74,7 @@ export class LossyRelays {
     return { host: target.host, port: address.port };
   }
 
-  /** Passes on what `source` sends, as late as its losses make it. */
+  /** Forwards the data of `source`, delayed by its simulated losses. */
   private pass(source: Socket, sink: Socket): void {
     const { lossRate, random } = this.options;
     const stream = new LossyStream(lossRate, random);
@@ -84,7 +84,7 @@ export class LossyRelays {
       for (const bytes of stream.take(performance.now())) sink.write(bytes);
       if (stream.heldBytes < heldBytesMax && sink.writableLength < heldBytesMax) source.resume();
       if (stream.deadline === wakesAt) return;
-      clearTimeout(timer); // what has come since may show a loss
+      clearTimeout(timer); // new data may reveal a loss earlier
       wakesAt = stream.deadline;
       if (wakesAt !== Infinity) timer = setTimeout(wake, Math.max(0, wakesAt - performance.now()));
     };
@@ -99,7 +99,7 @@ export class LossyRelays {
       deliver();
     });
     sink.on("drain", deliver);
-    source.on("error", () => undefined); // it closes, too
+    source.on("error", () => undefined); // a close event follows
     source.on("close", () => {
       this.sockets.delete(source);
       clearTimeout(timer);

@@ -1,38 +1,36 @@
 /**
- * What the loss of packets does to a stream: nothing that it carries is lost, but all after a lost segment waits until
- * that has come again. A model of what TCP in Linux does on a path with short round trips, since a relay between two
- * connections cannot lose a packet itself. Pure: bytes and time go in, bytes and time come out.
+ * Models the head-of-line blocking that packet loss causes in Linux TCP on a low-latency path. A relay between two
+ * connections cannot drop packets itself. The model is pure: it takes and returns bytes and times.
  *
- * Each segment is lost with the same probability, and so is each that repeats it. What tells the sender is that something
- * arrives which it sent later (RACK, RFC 8985): a round trip after that it sends all again that was sent before, whether
- * for the first time or not. When nothing follows, a probe sends the end of a flight of several segments again; and what
- * is missed first is sent again at the timeout, which doubles until that has come. Left out: that TCP also slows down
- * after a loss, which matters where round trips are long, and that acknowledgements and the first packets of a connection
- * get lost.
+ * Each segment and each retransmission is lost with the same probability. The sender detects a loss when a later
+ * segment arrives (RACK, RFC 8985), and retransmits all earlier missing segments one round trip later. If no data
+ * follows, a tail loss probe resends the end of a flight of several segments. The first missing segment is also resent
+ * at the retransmission timeout, which doubles until the segment arrives. The model omits congestion control, which
+ * matters on long round trips, and the loss of acknowledgements and handshake packets.
  */
 import type { Random } from "../lib/random.ts";
 import { RingQueue } from "../lib/ring_queue.ts";
 
-/** What a packet of Ethernet holds of a stream. Bytes. */
+/** The TCP payload of an Ethernet packet, in bytes. */
 const segmentBytes = 1448;
-/** From when something arrives until what was lost before it comes again. Milliseconds. */
+/** Milliseconds from the arrival of a segment until earlier lost segments are retransmitted. */
 const roundTripMs = 1;
-/** Until the end of a flight of several segments is sent again (Linux: two round trips and two ticks). Milliseconds. */
+/** Milliseconds until the tail loss probe (Linux: two round trips and two ticks). */
 const tailProbeMs = 10;
-/** Until what is missed first is sent again though nothing tells of it (Linux: TCP_RTO_MIN). Milliseconds. */
+/** The retransmission timeout in milliseconds (Linux: TCP_RTO_MIN). */
 const timeoutMs = 200;
 
-/** What was written at once. */
+/** The data of one write. */
 interface Held {
   readonly bytes: Uint8Array;
   /** How many of its segments have not arrived. */
   missingCount: number;
 }
 
-/** A segment that has not arrived, however often it was sent. */
+/** A segment whose transmissions have all been lost. */
 interface Missing {
   readonly held: Held;
-  /** When it is sent again; Infinity until its loss is detected. */
+  /** The time of its retransmission; Infinity until its loss is detected. */
   dueAt: number;
 }
 
@@ -41,9 +39,9 @@ export class LossyStream {
   private bytes = 0;
   /** In the order of the stream. */
   private readonly missing: Missing[] = [];
-  /** When the first of them is sent again, whatever is known of it. */
+  /** When the retransmission timeout of the first missing segment expires. */
   private timeoutAt = Infinity;
-  /** How often in a row that has happened. */
+  /** The number of consecutive timeouts. */
   private timeouts = 0;
 
   constructor(
@@ -52,17 +50,17 @@ export class LossyStream {
     private readonly random: Random,
   ) {}
 
-  /** What waits, in bytes. */
+  /** The number of buffered bytes. */
   get heldBytes(): number {
     return this.bytes;
   }
 
-  /** When {@link take} may have something next, if nothing is pushed; Infinity while nothing is missing. */
+  /** The next time at which {@link take} may return data without another push; Infinity if no segment is missing. */
   get deadline(): number {
     return this.missing.reduce((first, { dueAt }) => Math.min(first, dueAt), this.timeoutAt);
   }
 
-  /** Takes bytes that were written together at `now`. What arrives is there for {@link take}. */
+  /** Sends the bytes of one write at `now`. {@link take} returns them once they have arrived. */
   push(bytes: Uint8Array, now: number): void {
     this.repeatUntil(now);
     const held = { bytes, missingCount: 0 };
@@ -100,7 +98,7 @@ export class LossyStream {
     if (this.missing.length === 1) this.restartTimeout(now);
   }
 
-  /** Sends again what is due until `now`, each at its time. */
+  /** Performs the retransmissions that are due by `now`, each at its scheduled time. */
   private repeatUntil(now: number): void {
     for (let at = this.deadline; at <= now; at = this.deadline) this.repeat(at);
   }
@@ -128,7 +126,7 @@ export class LossyStream {
     this.restartTimeout(at);
   }
 
-  /** Something has arrived that was sent at `now`, so later than all that is missing. */
+  /** A segment sent at `now` has arrived, which reveals the loss of all missing segments. */
   private tellOfLosses(now: number): void {
     for (const segment of this.missing) segment.dueAt = Math.min(segment.dueAt, now + roundTripMs);
   }

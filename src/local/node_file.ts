@@ -1,6 +1,6 @@
 /**
- * `node.json` in a data directory: which process serves it. A file that outlived its process means nothing, so check
- * also whether the directory is locked.
+ * `node.json` in a data directory names the process that serves it. The file can outlive the process, so readers must
+ * also check that the directory is locked.
  */
 import { rmSync } from "node:fs";
 import { join } from "node:path";
@@ -13,20 +13,20 @@ export interface NodeFile {
   readonly service: string;
   /** `host:port` of the replicate port. */
   readonly replicate: string;
-  /** Where programs on this machine reach the service port; without it at `service`. */
+  /** The address at which local programs reach the service port. Default: `service`. */
   readonly serviceHere?: string;
   /** When the process began to serve, as ISO 8601. */
   readonly startedAt: string;
 }
 
-/** Says that this process serves `directory`. To be called by the holder of its lock only. */
+/** Records that this process serves `directory`. The caller must hold the directory's lock. */
 export function writeNodeFile(directory: string, file: NodeFile): void {
   const { pid, id, service, replicate, serviceHere, startedAt } = file;
   const facts = { pid, id, service, replicate, service_here: serviceHere, started_at: startedAt };
   replaceFile(pathIn(directory), `${JSON.stringify(facts)}\n`);
 }
 
-/** What the latest process said; null when none did, or it has ended in order. */
+/** The record of the latest process; null if there was none or it shut down cleanly. */
 export function readNodeFile(directory: string): NodeFile | null {
   const object = readJsonObject(pathIn(directory));
   if (object === null) return null;

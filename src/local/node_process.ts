@@ -1,15 +1,15 @@
-/** The process that serves a data directory: found by its file and its lock, and ended in order or by force. */
+/** Finds the process that serves a data directory, and stops or kills it. */
 import type { Runtime } from "../runtime/runtime.ts";
 import { directoryInUse } from "../storage/mod.ts";
 import { type NodeFile, readNodeFile } from "./node_file.ts";
 import { processEnds, processRuns, signalProcess } from "./processes.ts";
 
-/** How long a node may take to end in order before it is ended by force. Milliseconds. */
+/** How many milliseconds a graceful stop may take before the node is killed. */
 export const stopMs = 5000;
 
 /**
- * The process that serves `directory` now; null when none does. What `node.json` says counts only while its process
- * runs and the directory is locked, because ids of processes are reused.
+ * The process that serves `directory`, or null. Process ids are reused, so `node.json` is trusted only while its
+ * process runs and the directory is locked.
  */
 export function findNode(runtime: Pick<Runtime, "openSqlite">, directory: string): NodeFile | null {
   const file = readNodeFile(directory);
@@ -17,12 +17,12 @@ export function findNode(runtime: Pick<Runtime, "openSqlite">, directory: string
   return directoryInUse({ runtime, directory }) ? file : null;
 }
 
-/** Asks a node to end, also one that is paused, and waits for it. False when it still runs at `deadline` (on `performance.now`). */
+/** Stops a node gracefully, even if it is paused. False if it still runs at `deadline` (on `performance.now`). */
 export async function stopNode({ pid }: { readonly pid: number }, deadline: number): Promise<boolean> {
   return !signalProcess(pid, "SIGTERM") || !signalProcess(pid, "SIGCONT") || (await processEnds(pid, deadline));
 }
 
-/** Ends a node as a power cut would, and waits until it is gone. False when it still is at `deadline`. */
+/** Kills a node with SIGKILL and waits for it to exit. False if it still runs at `deadline`. */
 export async function killNode({ pid }: { readonly pid: number }, deadline: number): Promise<boolean> {
   return !signalProcess(pid, "SIGKILL") || (await processEnds(pid, deadline));
 }

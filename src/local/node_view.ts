@@ -1,10 +1,10 @@
-/** What a node says about itself. One that does not answer soon is no error: it has no view. */
+/** Queries the status of a local node. A node that does not respond in time yields null, not an error. */
 import { exchange, type HttpAnswer } from "../client/http/exchange.ts";
 import type { Security } from "../client/security.ts";
 import { isRecord, parseJson } from "../lib/json.ts";
 import { isPositiveInteger } from "./state_file.ts";
 
-/** The part of `GET /api/status` that a local cluster looks at. */
+/** The fields of `GET /api/status` that a local cluster uses. */
 export interface NodeView {
   readonly id: number;
   readonly pid: number;
@@ -12,10 +12,10 @@ export interface NodeView {
   readonly term: number;
 }
 
-/** How long an answer may take: longer than on a busy machine, shorter than a user likes to wait for a paused node. Milliseconds. */
+/** The timeout in milliseconds: long enough for a busy machine, and short enough to wait for a paused node. */
 const answerMs = 1000;
 
-/** The node's own view; null when nothing answers like a node at `service` (`host:port`). */
+/** The node's own view; null if no node responds at `service` (`host:port`). */
 export async function nodeView(service: string, security?: Security): Promise<NodeView | null> {
   const answer = await get(service, "/api/status", { security });
   if (answer?.status === 401) return viewOfStranger(await get(service, "/livez", { security }));
@@ -26,7 +26,7 @@ export async function nodeView(service: string, security?: Security): Promise<No
   return typeof role === "string" && typeof term === "number" ? { id, pid, role, term } : null;
 }
 
-/** What a node that needs a user says to everybody. */
+/** The view that a node with authentication enabled gives to anonymous clients. */
 function viewOfStranger(answer: HttpAnswer | null): NodeView | null {
   const number = (name: string): number => Number(answer?.headers.get(name) ?? 0);
   const [id, pid] = [number("X-Proa-Node"), number("X-Proa-Pid")];
@@ -41,14 +41,14 @@ export interface ServerView {
   readonly service: string;
 }
 
-/** The cluster of a node, as it says itself. */
+/** The cluster that a node reports. */
 export interface ClusterView {
   readonly clusterId: string;
   readonly cluster: string;
   readonly servers: readonly ServerView[];
 }
 
-/** Which cluster the node at `service` belongs to; null when it does not say. */
+/** The cluster of the node at `service`; null if the node does not report it. */
 export async function clusterView(service: string, how: Manner = {}): Promise<ClusterView | null> {
   const answer = await get(service, "/api/status", how);
   return answer === null ? null : clusterViewIn(parseJson(answer.body));
@@ -73,7 +73,7 @@ export async function nodeIsReady(service: string, security?: Security): Promise
   return (await get(service, "/readyz", { security }))?.status === 200;
 }
 
-/** How a node is asked; by default as all requests of this process. */
+/** The TLS settings for the request. Default: those of this process. */
 interface Manner {
   readonly security?: Security | undefined;
   readonly headers?: Readonly<Record<string, string>>;

@@ -13,9 +13,9 @@ export interface OwnerEvents {
   onStartFailed(failure: StartFailure): void;
 }
 
-/** How often requests and children are looked at: too short a delay to notice. Milliseconds. */
+/** The polling interval for requests and children, in milliseconds. Users do not notice this delay. */
 const pollMs = 50;
-/** How long a node may take to answer after a restart. Milliseconds. */
+/** How many milliseconds a node may take to respond after a restart. */
 const restartMs = 30_000;
 
 export class Owner {
@@ -30,10 +30,10 @@ export class Owner {
     this.cluster = cluster;
     this.file = file;
     this.events = events;
-    rmSync(cluster.layout.requestDirectory, { recursive: true, force: true }); // meant for an owner before us
+    rmSync(cluster.layout.requestDirectory, { recursive: true, force: true }); // left over from a previous owner
   }
 
-  /** Resolves when another command requests the end of the cluster, or after {@link leave}; ends no node. */
+  /** Resolves when another command requests a shutdown, or after {@link leave}. Does not stop the nodes. */
   async run(): Promise<void> {
     const { layout } = this.cluster;
     while (!this.stopping) {
@@ -62,7 +62,7 @@ export class Owner {
 
   private async restart(id: number): Promise<void> {
     const server = this.file.servers.find((candidate) => candidate.id === id);
-    if (server === undefined) return; // the requesting command checks the id: this file is not its
+    if (server === undefined) return; // commands validate the id, so no command wrote this file
     const child = this.cluster.child(id);
     if (child !== null && child.end === null) await this.cluster.stop([child]);
     if (child !== null) this.reported.add(child);

@@ -5,7 +5,7 @@ import type { TlsPaths } from "../net/tls/credentials.ts";
 /** The variables of the process; XDG_STATE_HOME and HOME decide. */
 export type PathEnvironment = Readonly<Record<string, string | undefined>>;
 
-/** The directory of `proa demo`, following the XDG base directory specification; null where neither variable names a home. */
+/** The directory of `proa demo`, following the XDG base directory specification; null if neither variable is set. */
 export function demoDirectory(env: PathEnvironment): string | null {
   const stateHome = env["XDG_STATE_HOME"]?.startsWith("/") ? env["XDG_STATE_HOME"] : null; // a relative one is to be ignored
   if (stateHome !== null) return join(stateHome, "proa", "demo");
@@ -24,12 +24,12 @@ export function demoEndpointsFile(env: PathEnvironment): string | null {
   return directory === null ? null : join(directory, "endpoints");
 }
 
-/** Where a demo in `directory` that speaks TLS keeps its certificates. */
+/** The directory for the certificates of the demo in `directory`. */
 export function demoTlsDirectory(directory: string): string {
   return join(directory, "tls");
 }
 
-/** Those with which the commands of this user talk to it. */
+/** The certificate files with which this user's commands connect to the demo. */
 export function demoTlsPaths(directory: string): TlsPaths {
   const file = (name: string): string => join(demoTlsDirectory(directory), name);
   return { ca: file("ca.crt"), cert: file("admin.crt"), key: file("admin.key") };

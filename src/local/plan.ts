@@ -10,16 +10,16 @@ export interface ClusterPlan {
   readonly servers: readonly ServerAddress[];
   /** Whether no node has data yet. */
   readonly fresh: boolean;
-  /** The port that made all nodes listen elsewhere than usual; null when they listen on the usual ports. */
+  /** The busy port that forced the nodes off the default ports, or null. */
   readonly portTaken: number | null;
 }
 
-/** The number of nodes when none is given and there is no data: the fewest that survive the loss of one. */
+/** The default size of a new cluster: the smallest that tolerates a failure. */
 export const nodesDefault = 3;
 
 /**
- * Plans a start. Data that exists decides about the nodes; where they listen may change from run to run. Throws when
- * `nodes` contradicts the data, when the data is incomplete, and when no ports are free. `skipped`: see {@link planPorts}.
+ * Plans a start. Existing data determines the nodes, but their ports may change between runs. Throws if `nodes`
+ * contradicts the data, if the data is incomplete, or if no ports are free. For `skipped`, see {@link planPorts}.
  */
 export async function planCluster(layout: Layout, nodes: number | null, skipped = 0): Promise<ClusterPlan> {
   const withData = layout.nodeIds().filter((id) => layout.nodeHasData(id));
@@ -36,7 +36,7 @@ export async function planCluster(layout: Layout, nodes: number | null, skipped 
   return { servers, fresh, portTaken: taken };
 }
 
-/** How many nodes the cluster on disk has. Throws when that is not clear, or one of them is missing. */
+/** The size of the cluster on disk. Throws if the size is ambiguous or a node is missing. */
 function nodesOfData(layout: Layout, withData: readonly number[]): number {
   const file = readClusterFile(layout);
   if (file === null) {

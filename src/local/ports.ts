@@ -1,4 +1,4 @@
-/** Finds ports for the nodes of a local cluster: a block of neighbours, moved as a whole when one of them is taken. */
+/** Finds a block of consecutive ports for a local cluster. If one port is busy, the whole block moves. */
 import { randomInt } from "node:crypto";
 import { createSocket } from "node:dgram";
 import { createServer, isIPv6 } from "node:net";
@@ -13,14 +13,14 @@ const blockStep = 10;
 /** How many blocks are tried: up to replicate port 4491. */
 const blocksMax = 50;
 
-/** Where {@link freePorts} draws: above the ports that services are known by, below those of outgoing connections. */
+/** The range of {@link freePorts}: above the ports of known services and below the ephemeral ports. */
 const drawnPorts = { from: 16_384, to: 32_767 };
 
 const busyHint = "stop the process that listens there; `ss -ltnp` or `lsof -iTCP -sTCP:LISTEN` lists it";
 
 export interface PortPlan {
   readonly servers: readonly ServerAddress[];
-  /** The first port that was taken in the usual block; null when the plan is that block. */
+  /** The first busy port of the default block; null if the plan uses that block. */
   readonly taken: number | null;
 }
 
@@ -79,13 +79,12 @@ function serversOfBlock({
   });
 }
 
-/** The port of {@link drawnPorts} that {@link freePorts} looks at next: begins anywhere, so that processes do not meet. */
+/** The next candidate of {@link drawnPorts}. It starts at random, so that concurrent processes rarely collide. */
 let nextDrawn = randomInt(drawnPorts.from, drawnPorts.to + 1);
 
 /**
- * Ports of `host` that nothing listens on now, neither by TCP nor by UDP; all different, and others each time. None is of the
- * range that systems take the ports of outgoing connections from, or one of those could have it by the time that a node
- * listens. Throws a `ProaError` PORT_BUSY when it finds none.
+ * Returns distinct ports of `host` that are free for TCP and UDP, and different ports on each call. They are outside
+ * the ephemeral range, so an outgoing connection cannot take one before the node listens. Throws PORT_BUSY.
  */
 export async function freePorts(host: string, count: number): Promise<readonly number[]> {
   const { from, to } = drawnPorts;

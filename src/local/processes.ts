@@ -1,17 +1,17 @@
-/** What can be said and done about a process of this machine by its id. Never certain: ids are reused. */
+/** Inspects and signals local processes by id. Ids are reused, so the results are best effort. */
 import { spawnSync } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { ProaError } from "../lib/errors.ts";
 import { hasCode } from "../lib/system_errors.ts";
 import { waitUntil } from "./wait.ts";
 
-/** Whether a process with this id runs. One that has ended and was not collected by its parent does not. */
+/** Whether a process with this id is running. A zombie does not count. */
 export function processRuns(pid: number): boolean {
   try {
     process.kill(pid, 0);
   } catch (error) {
     if (hasCode(error, "ESRCH")) return false;
-    if (hasCode(error, "EPERM")) return true; // it is there, but not ours
+    if (hasCode(error, "EPERM")) return true; // it exists, but belongs to another user
     throw error;
   }
   return !isZombie(pid);
@@ -37,7 +37,7 @@ export function signalProcess(pid: number, signal: NodeJS.Signals): boolean {
   }
 }
 
-/** Whether a process stands still because of a signal, until another one lets it go on. */
+/** Whether a process is stopped by a signal such as SIGSTOP. */
 export function processIsPaused(pid: number): boolean {
   if (process.platform === "win32") return false; // Windows has no SIGSTOP
   if (process.platform === "linux") return stateOf(pid) === "T";
@@ -52,16 +52,16 @@ export function processEnds(pid: number, deadline: number): Promise<boolean> {
   return waitUntil(deadline, () => !processRuns(pid));
 }
 
-/** Only Linux can leave one for long: in a container whose first process reaps no children. */
+/** Zombies last only on Linux, in a container whose first process does not reap children. */
 function isZombie(pid: number): boolean {
   return process.platform === "linux" && ["Z", null].includes(stateOf(pid));
 }
 
-/** The letter by which Linux names the state of a process; null when it ended while we looked. */
+/** The state letter of a Linux process; null if the process has exited meanwhile. */
 function stateOf(pid: number): string | null {
   try {
     const stat = readFileSync(`/proc/${pid}/stat`, "latin1");
-    return stat.charAt(stat.lastIndexOf(")") + 2); // the name before may hold anything, spaces and brackets too
+    return stat.charAt(stat.lastIndexOf(")") + 2); // the preceding name may contain spaces and parentheses
   } catch (error) {
     if (hasCode(error, "ENOENT") || hasCode(error, "ESRCH")) return null;
     throw error;

@@ -1,6 +1,6 @@
 /**
- * Requests of other processes to the one that owns the nodes of a foreground cluster: empty files, whose names are the requests.
- * Only the owner may start a node: a node must end when its owner does, and only a child notices that at once.
+ * Requests from other processes to the owner of a foreground cluster, stored as the names of empty files. Only the
+ * owner starts nodes, because a node must exit with its owner and only a child notices that immediately.
  */
 import { mkdirSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -9,7 +9,7 @@ import { hasCode } from "../lib/system_errors.ts";
 
 export type Request = { readonly kind: "restart"; readonly id: number } | { readonly kind: "stop" };
 
-/** Asks the owner. It is done, well or badly, once {@link requestIsPending} says no. */
+/** Posts a request. It has succeeded or failed once {@link requestIsPending} returns false. */
 export function postRequest(layout: Layout, request: Request): void {
   mkdirSync(layout.requestDirectory, { recursive: true, mode: 0o700 });
   writeFileSync(pathOf(layout, request), "");
@@ -24,7 +24,7 @@ export function pendingRequests(layout: Layout): readonly Request[] {
   return fileNames(layout).flatMap((name) => parseRequest(name) ?? []);
 }
 
-/** Reports to the process that asked that the request is finished. */
+/** Marks a request as finished. */
 export function finishRequest(layout: Layout, request: Request): void {
   rmSync(pathOf(layout, request), { force: true });
 }

@@ -1,4 +1,4 @@
-/** The text that says where the nodes of a cluster listen, `id,host:replicate[,host:service];…`. Looks nothing up. */
+/** Parses and formats server lists, `id,host:replicate[,host:service];…`. Resolves no names. */
 import { readEndpoint } from "../client/endpoints.ts";
 import { ProaError } from "../lib/errors.ts";
 
@@ -8,22 +8,22 @@ export interface HostPort {
   readonly port: number;
 }
 
-/** Where one node listens: for the other nodes, and for clients. */
+/** The peer address and the client address of one node. */
 export interface ServerAddress {
   readonly id: number;
   readonly replicate: HostPort;
   readonly service: HostPort;
 }
 
-/** What is added to the replicate port where no service address is given: 4001 becomes 5001. */
+/** The default distance from the replicate port to the service port: 4001 becomes 5001. */
 export const servicePortOffset = 1000;
 
 export const defaultPeerPort = 4001;
 
-/** The most nodes of a local cluster: what one block of its ports holds. */
+/** The maximum size of a local cluster, limited by its block of ports. */
 export const localNodesMax = 9;
 
-/** Ids travel as 32 bits. */
+/** Ids are encoded in 32 bits. */
 const idMax = 0xffff_ffff;
 export const portMax = 65_535;
 
@@ -52,7 +52,7 @@ export function withDefaultPort(address: string, port: number): string {
     : text;
 }
 
-/** The list that {@link parseServers} reads back as the same servers. */
+/** The inverse of {@link parseServers}. */
 export function formatServers(servers: readonly ServerAddress[]): string {
   return servers
     .map(({ id, replicate, service }) => `${id},${formatHostPort(replicate)},${formatHostPort(service)}`)

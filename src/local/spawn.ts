@@ -9,9 +9,9 @@ export interface SpawnOptions {
   readonly command: readonly string[];
   /** Where its stdout and stderr are appended. */
   readonly log: string;
-  /** Whether the node notices when this process ends: its stdin is a pipe that closes then, however it ends. */
+  /** Whether the node notices the exit of this process, through a pipe on its stdin. */
   readonly attached: boolean;
-  /** What it has in its environment beside most of ours. */
+  /** Variables to add to the inherited environment. */
   readonly env?: Readonly<Record<string, string>>;
 }
 
@@ -28,8 +28,8 @@ export interface ProcessEnd {
 }
 
 /**
- * Starts the process in a session of its own, so that neither Ctrl-C nor the end of a terminal reaches it. Rejects when
- * it cannot be started.
+ * Starts the process in its own session, so that neither Ctrl-C nor a terminal hangup reaches it. Rejects if it cannot
+ * be started.
  */
 export async function spawnNode({ command, log, attached, env }: SpawnOptions): Promise<NodeChild> {
   const [program, ...programArguments] = command;
@@ -49,7 +49,7 @@ export async function spawnNode({ command, log, attached, env }: SpawnOptions): 
     const { pid } = child;
     assert(pid !== undefined, "started process without an id");
     child.unref();
-    child.stdin?.on("error", () => undefined); // it closed its end: it is about to go
+    child.stdin?.on("error", () => undefined); // the child has closed its end and is exiting
     return {
       pid,
       get end() {
@@ -61,7 +61,7 @@ export async function spawnNode({ command, log, attached, env }: SpawnOptions): 
   }
 }
 
-/** The environment of this process without the settings for commands: a node gets all of its settings as arguments. */
+/** The environment without proa's variables, because a node receives all settings as arguments. */
 function nodeEnvironment(): NodeJS.ProcessEnv {
   return Object.fromEntries(Object.entries(process.env).filter(([name]) => !name.startsWith("PROA_")));
 }

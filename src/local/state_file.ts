@@ -1,12 +1,12 @@
-/** Small files that tell other processes what runs here: written as a whole or not at all, checked when they are read. */
+/** Small state files that other processes read. They are written atomically and validated when read. */
 import { randomUUID } from "node:crypto";
 import { readFileSync, renameSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { isRecord, parseJson } from "../lib/json.ts";
 import { hasCode } from "../lib/system_errors.ts";
 
 /**
- * Replaces the file at once: a reader sees the old text or the new one, also while several processes write. A power cut may
- * lose it. Its directory must exist.
+ * Replaces the file atomically, even with concurrent writers. The write is not synced, so a power cut may lose it. The
+ * directory must exist.
  */
 export function replaceFile(path: string, text: string): void {
   const temporary = `${path}.${randomUUID()}.tmp`;
@@ -15,11 +15,11 @@ export function replaceFile(path: string, text: string): void {
     renameSync(temporary, path);
   } catch (error) {
     rmSync(temporary, { force: true });
-    throw error instanceof Error ? Object.assign(error, { path }) : error; // a write that fails does not name it
+    throw error instanceof Error ? Object.assign(error, { path }) : error; // errors of write() carry no path
   }
 }
 
-/** Far above what any of these files has: a longer one is another file, and is not read. Bytes. */
+/** A larger file cannot be a state file and is not read. Bytes. */
 const fileBytesMax = 1024 * 1024;
 
 /** The JSON object in a file; null when there is no such file or its text is not a JSON object. */

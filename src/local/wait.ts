@@ -4,7 +4,7 @@ import { sleep } from "../lib/sleep.ts";
 const firstPauseMs = 5;
 const pauseMsMax = 100;
 
-/** Asks `condition` until it holds; false when `deadline` came first: see {@link waitFor}. */
+/** Polls `condition` until it holds; false if `deadline` comes first. See {@link waitFor}. */
 export async function waitUntil(deadline: number, condition: () => boolean | Promise<boolean>): Promise<boolean> {
   return (await waitFor(deadline, async () => ((await condition()) ? true : null))) ?? false;
 }
