@@ -1,7 +1,6 @@
 /**
- * Compiles the executable `dist/proa` for this machine, and with the argument `module` the one file `dist/proa.mjs` for
- * Deno, unless it is there and nothing that went into it has changed.
- * Safe to call from many processes at once: one builds, the others wait and use what it built.
+ * Compiles the executable `dist/proa` for this machine, or with the argument `module` the bundle `dist/proa.mjs` for
+ * Deno. Does nothing if the inputs are unchanged. Concurrent calls are safe: one builds and the others wait.
  */
 import { Database } from "bun:sqlite";
 import { execFileSync, spawnSync } from "node:child_process";
@@ -27,13 +26,13 @@ const lockTimeoutMs = 120_000;
 /** The version in package.json, without a revision. */
 export const packageVersion = readPackageVersion();
 
-/** The path of an executable that is built from the sources as they are now. */
+/** Builds the executable if it is out of date, and returns its path. */
 export function buildBinary(): string {
   const outfile = join(dist, process.platform === "win32" ? "proa.exe" : "proa");
   return buildOnce({ outfile, stampFile: join(dist, "proa.inputs"), make: () => compile({ target: null, outfile }) });
 }
 
-/** The path of the one file that Deno runs, built from the sources as they are now. */
+/** Builds the bundle for Deno if it is out of date, and returns its path. */
 export function buildModule(): string {
   const outfile = join(dist, "proa.mjs");
   return buildOnce({ outfile, stampFile: `${outfile}.inputs`, make: () => bundle(outfile) });
@@ -54,7 +53,7 @@ function buildOnce({ outfile, stampFile, make }: Product): string {
     existsSync(outfile) && existsSync(stampFile) && readFileSync(stampFile, "utf8") === wanted;
   if (isFresh()) return outfile;
   withBuildLock(() => {
-    if (isFresh()) return; // the holder of the lock before us built it
+    if (isFresh()) return; // the previous holder of the lock built it
     rmSync(stampFile, { force: true });
     make();
     writeFileSync(stampFile, wanted);
@@ -64,21 +63,21 @@ function buildOnce({ outfile, stampFile, make }: Product): string {
 }
 
 /**
- * Compiles for `target` (a name of Bun such as `bun-linux-arm64`; null is this machine) and moves the result to
- * `outfile`, so that other processes see the old file or the new one. Stops the process where the compiler fails.
+ * Compiles for a Bun `target` such as `bun-linux-arm64`, or for this machine if it is null. Replaces `outfile`
+ * atomically. Throws if the compiler fails.
  */
 export function compile(options: { readonly target: string | null; readonly outfile: string }): void {
-  // The source map beside it is not moved: the executable carries it.
+  // The executable embeds its source map, so the separate file is discarded.
   runBuilder(options.outfile, (built) => compilerArguments(options.target, built));
 }
 
-/** Puts all sources into one file that Deno runs, and that says so to a shell. */
+/** Bundles all sources into one file with a shebang line for Deno. */
 function bundle(outfile: string): void {
   const shebang = "--banner=#!/usr/bin/env -S deno run --allow-all";
   runBuilder(outfile, (built) => [
     "build",
     "cli/deno.ts",
-    "--target=node", // what Bun calls a program that imports node:* and knows nothing of Bun
+    "--target=node", // allows node:* imports without Bun's APIs
     "--format=esm",
     "--minify-syntax",
     "--minify-whitespace",
@@ -138,7 +137,7 @@ function buildVersion(): string {
   return status === 0 ? `${packageVersion}+${stdout.trim()}` : packageVersion;
 }
 
-/** A hash of all that decides what the compiler makes: names and contents, never dates, which a checkout does not keep. */
+/** A hash of the names and contents of all inputs. Modification times do not survive a checkout. */
 function fingerprint(): string {
   const hash = createHash("sha256");
   const files = ["package.json", "package-lock.json", "tsconfig.json", "scripts/build.ts"];

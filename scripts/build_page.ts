@@ -12,7 +12,7 @@ export const pagePackages = ["preact", "@preact/signals", "@preact/signals-core"
 
 const folder = "src/ui/page";
 
-/** A hash of all that the page is made of. What the compiler makes of it may differ between its versions, this does not. */
+/** A hash of the page's inputs. Unlike the compiler's output, it does not depend on the compiler's version. */
 function pageInputs(): string {
   const files = readdirSync(join(root, folder)).sort();
   const inputs = ["scripts/build_page.ts", ...files.map((name) => `${folder}/${name}`)].map((path) => [
@@ -28,7 +28,7 @@ function versionOf(name: string): unknown {
   return typeof manifest === "object" && manifest !== null && "version" in manifest ? manifest.version : null;
 }
 
-/** Whether nodes serve the page as its sources are. */
+/** Whether the generated bundle matches the page's sources. */
 export function pageIsCurrent(): boolean {
   return existsSync(bundleFile) && readFileSync(bundleFile, "utf8").includes(JSON.stringify(pageInputs()));
 }
@@ -41,7 +41,7 @@ async function buildPage(): Promise<void> {
     define: { "process.env.NODE_ENV": '"production"' },
   });
   const [script, style] = await Promise.all([textOf("js"), textOf("css")]);
-  // What ends a script in HTML may stand in a text of it.
+  // A string in the script may contain the tag that ends it.
   const safeScript = script.replaceAll("</script", String.raw`<\/script`);
   const html = [
     '<!doctype html><html lang="en"><head><meta charset="utf-8"><title>proa</title>',

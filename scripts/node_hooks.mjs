@@ -1,4 +1,4 @@
-/** How Node.js loads what the tests import: TypeScript is translated, and `test/shim.ts` stands in for `bun:test`, as on Deno. */
+/** Module hooks for tests on Node.js: they compile TypeScript and replace `bun:test` with `test/shim.ts`. */
 import { readFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import ts from "typescript";

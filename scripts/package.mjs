@@ -1,6 +1,6 @@
 /**
- * Compiles what the npm package holds to `dist/npm`: JavaScript for Bun, Deno and Node.js, and the types that a program sees.
- * npm runs this script before it packs a clone, and with the argument `prepare` after it installs the dependencies.
+ * Compiles the npm package to `dist/npm`: JavaScript for Bun, Deno and Node.js, and the public type declarations. npm
+ * runs this script before it packs a clone, and with the argument `prepare` after it installs the dependencies.
  */
 import { spawnSync } from "node:child_process";
 import { chmodSync, existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
@@ -9,13 +9,13 @@ import { fileURLToPath } from "node:url";
 
 const root = dirname(dirname(fileURLToPath(import.meta.url)));
 const out = join(root, "dist", "npm");
-/** What programs import, and whose types they need. */
+/** The public entry points. */
 const entries = ["src/mod.js", "src/connect.js", "src/raft_library.js", "src/raft_testing.js"];
 
 if (process.argv[2] !== "prepare" || isInstalledElsewhere()) build();
 else if (existsSync(join(root, "node_modules", "bun"))) runNode(["scripts/run.mjs", "page"]);
 
-/** npm also prepares a clone in which someone runs `npm ci`: there the package is not needed, and the time is. */
+/** npm also runs `prepare` for `npm ci` in a clone, where the slow package build is not needed. */
 function isInstalledElsewhere() {
   const startedIn = relative(root, resolve(process.env.INIT_CWD ?? root));
   return startedIn.startsWith("..") || resolve(startedIn) === startedIn; // on another drive

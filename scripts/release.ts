@@ -1,6 +1,6 @@
 /**
- * Builds what people download into `dist/release`: one executable for each platform, gzipped where `gzip` is at home,
- * the licences, the installer, and SHA256SUMS, from which the installer knows what there is. Publishes nothing.
+ * Builds the release files in `dist/release`: one executable per platform (gzipped except for Windows),
+ * the licences, the installer, and SHA256SUMS, which is also the installer's index. Publishes nothing.
  *
  *     bun scripts/release.ts [--only host] [--out DIRECTORY]
  */
@@ -35,7 +35,7 @@ function buildPlatform(directory: string, platform: Platform): string {
   const isWindows = platform.startsWith("windows");
   const name = `proa-${packageVersion}-${platform}${isWindows ? ".exe" : ""}`;
   const outfile = join(directory, name);
-  // For this very platform the compiler is its own template; for others it asks the package registry.
+  // Bun uses its own executable for this platform, and downloads the others from the package registry.
   compile({ target: platform === hostPlatform() ? null : `bun-${platform}`, outfile });
   if (isWindows) return name;
   const compressed = Bun.gzipSync(readFileSync(outfile), { library: "libdeflate", level: 6 });
@@ -53,7 +53,7 @@ function hostPlatform(): Platform {
   throw new Error(`Cannot build for this machine: ${name} is not among ${platforms.join(", ")}`);
 }
 
-/** Whether the C library that runs us is glibc: the other that matters is musl, which runs none of its executables. */
+/** Whether this machine uses glibc. Executables for glibc do not run on musl. */
 function hasGlibc(): boolean {
   const report: unknown = process.report.getReport();
   const header = typeof report === "object" && report !== null && "header" in report ? report.header : null;
@@ -85,7 +85,7 @@ function sha256(file: string): string {
   return createHash("sha256").update(readFileSync(file)).digest("hex");
 }
 
-/** Where to write. Ours is emptied; another must hold nothing yet, so that no foreign file is lost or released. */
+/** The default directory is emptied. Any other must be empty, so that no unrelated file is deleted or released. */
 function prepareDirectory(out: string | undefined): string {
   if (out === undefined) rmSync(defaultDirectory, { recursive: true, force: true });
   else if (existsSync(out) && readdirSync(out).length > 0) throw new Error(`Cannot release to ${out}: it is not empty`);

@@ -1,5 +1,5 @@
 /**
- * Makes the samples of a released build, which test/long/released_test.ts opens with each later one:
+ * Creates sample data of a released build, which test/long/released_test.ts opens with every later build:
  * `bun scripts/sample_release.ts <commit>` has three nodes of that commit write them into test/released.
  */
 import { spawnSync } from "node:child_process";
@@ -31,7 +31,7 @@ try {
   writeFileSync(sample("export.jsonl"), await proa(["kv", "export"]));
   writeFileSync(sample("history.json"), await proa(["kv", "history", "app/key1", "--json"]));
   await cluster.caughtUp();
-  // Two nodes end in order; the third leaves its write-ahead file behind.
+  // Two nodes stop cleanly. The third leaves its write-ahead log behind.
   for (const id of cluster.ids) await cluster.kill(id, id < 3 ? "SIGTERM" : "SIGKILL");
   const nodes = cluster.ids.map((id) => `n${id}`);
   const tar = spawnSync("tar", ["-czf", sample("nodes.tar.gz"), "--owner=0", "--group=0", ...nodes], {
@@ -43,7 +43,7 @@ try {
   await cluster.stop();
 }
 
-/** Something of each kind that a store keeps. */
+/** Writes every kind of data that a store keeps. */
 async function writeFirst(): Promise<void> {
   await proa(
     ["kv", "batch"],
@@ -72,7 +72,7 @@ async function writeFirst(): Promise<void> {
   await proa(["kv", "txn", "--must"], "if none jobs/\nthen put jobs/1 ada\n");
 }
 
-/** Single requests, each an entry with the note of what was committed before it. */
+/** Sequential requests, so that each entry records the commit index before it. */
 async function writeMore(): Promise<void> {
   for (let n = 1; n <= 20; n++) await proa(["kv", "put", `more/key${n}`, `value ${n}`]);
   await proa(["kv", "incr", "counter"]);

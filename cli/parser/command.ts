@@ -1,11 +1,11 @@
 /**
- * What a command is: a value in a table, from which the parser, the help, the documentation and the suggestions are made.
- * It knows nothing of the parser; the types of `run` follow from the specs beside it.
+ * A command is a value in a table, from which the parser, help, manual and completions are derived. This file does not
+ * depend on the parser. The parameter types of `run` are inferred from the command's specs.
  */
 import type { ArgumentOutline, Context, OptionOutline } from "../context.ts";
 import { assert } from "../../src/lib/assert.ts";
 
-/** One verb. `run` must be cheap to load: it imports what it needs, servers above all, only when it is called. */
+/** One command. `run` must import its dependencies lazily, especially servers, to keep startup fast. */
 export interface Command<A extends ArgumentSpecs = ArgumentSpecs, O extends OptionSpecs = OptionSpecs> {
   /** The words that name it after `proa`, such as `["kv", "put"]`. */
   readonly path: readonly string[];
@@ -19,15 +19,15 @@ export interface Command<A extends ArgumentSpecs = ArgumentSpecs, O extends Opti
   readonly options: O;
   readonly examples: readonly Example[];
   /**
-   * What `--timeout` limits where it is not the whole command: `step`, a part that the description names; `served`, the whole,
-   * but only as a flag, since PROA_TIMEOUT is meant for clients.
+   * How `--timeout` applies, if not as usual. `step`: it limits a part that the description names. `served`: it limits
+   * the whole command, but PROA_TIMEOUT, which is meant for clients, is ignored.
    */
   readonly timeLimit?: "step" | "served";
-  /** Whether it is about one space, which `--space` and PROA_SPACE name; else it refuses that option. */
+  /** Whether the command operates on the space in `--space` or PROA_SPACE. Other commands reject that option. */
   readonly inSpace?: true;
   /** Whether everything after its name, except a request for help, is passed on as arguments. */
   readonly hasOwnParser?: true;
-  /** Does the work. Throws a `ProaError` for every end but success; what else it throws is a bug. */
+  /** Runs the command. Throws a `ProaError` on failure; any other exception is a bug. */
   run(input: Input<A, O>, context: Context): Promise<void>;
 }
 
@@ -41,16 +41,16 @@ export interface Example {
 export type ArgumentSpecs = Readonly<Record<string, ArgumentSpec<unknown>>>;
 export type OptionSpecs = Readonly<Record<string, OptionSpec<unknown>>>;
 
-/** What a command line says, with the types that the specs give it. */
+/** The parsed arguments and options, typed by their specs. */
 export interface Input<A extends ArgumentSpecs, O extends OptionSpecs> {
   readonly args: { readonly [K in keyof A]: A[K] extends ArgumentSpec<infer T> ? T : never };
   readonly options: { readonly [K in keyof O]: O[K] extends OptionSpec<infer T> ? T : never };
 }
 
-/** Makes a value of the text that was typed. Throws {@link InvalidValueError} with the reason. */
+/** Parses a value. Throws {@link InvalidValueError} with the reason. */
 export interface Parse<T> {
   (text: string): T;
-  /** All texts that have a value, where those are a few words. */
+  /** The allowed values, if there are only a few. */
   readonly words?: readonly string[];
 }
 
@@ -65,7 +65,7 @@ export interface ArgumentSpec<T> extends ArgumentOutline {
 }
 
 export interface OptionSpec<T> extends OptionOutline {
-  /** The value of each time that the option was given; an empty text where its value was left out. */
+  /** Receives one text per occurrence of the option; an empty text for an omitted value. */
   read(texts: readonly string[]): T;
 }
 
@@ -111,7 +111,7 @@ export function flag(description: string, short: string | null = null): OptionSp
 
 interface OptionDetail {
   readonly short?: string;
-  /** What help says about the value that holds when the option is left out. */
+  /** The description of the default in the help. */
   readonly defaultText?: string;
 }
 

@@ -1,6 +1,6 @@
 /**
- * Reads a command line with commander, by the table of commands. The only file that knows commander: it takes options
- * and arguments apart as texts; what they mean, and every word that a user reads, comes from the table and from help.ts.
+ * Parses a command line against the table of commands. This is the only file that uses commander, and only to split
+ * options and arguments into strings. Their meaning and all output come from the table and from help.ts.
  */
 import { Argument, Command as Parser, Option } from "@commander-js/extra-typings";
 import type { CommanderError, CommandUnknownOpts } from "@commander-js/extra-typings";
@@ -22,13 +22,13 @@ export type Invocation =
       readonly input: Input<ArgumentSpecs, OptionSpecs>;
       readonly globals: GlobalInput;
     }
-  /** Help for `path`: a verb, a group, or everything where it is empty. May name nothing that exists. */
+  /** Help for `path`: a command, a group, or the overview if it is empty. The path may not exist. */
   | { readonly kind: "help"; readonly path: readonly string[] }
   | { readonly kind: "version"; readonly globals: GlobalInput }
-  /** A group was named, and no verb of it. */
+  /** A group was given without a subcommand. */
   | { readonly kind: "missingVerb"; readonly path: readonly string[] };
 
-/** Takes `argv` (without the program itself) apart. Throws USAGE, with a suggestion where something similar exists. */
+/** Parses `argv` (without the program name). Throws USAGE, with a suggestion if a similar command exists. */
 export function parseCommandLine(argv: readonly string[], table: readonly Command[]): Invocation {
   const decisions: (() => Invocation)[] = [];
   const root = buildParser(routesFor(argv, table.flatMap(routesTo)), (decision) => decisions.push(decision));
@@ -71,7 +71,7 @@ interface Route {
   readonly command: Command;
 }
 
-/** The verbs of `proa kv` that may be typed without that word. */
+/** The subcommands of `proa kv` that may be typed without `kv`. */
 export const shortForms: readonly string[] = ["get", "put", "del", "ls", "watch"];
 
 function routesTo(command: Command): readonly Route[] {
@@ -80,7 +80,10 @@ function routesTo(command: Command): readonly Route[] {
   return group === "kv" && shortForms.includes(verb) ? [whole, { words: [verb], command }] : [whole];
 }
 
-/** Those that the first words of `argv` can lead to, all where they lead nowhere: making a parser takes longer than what many a command does. */
+/**
+ * The routes that match the first words of `argv`, or all if none does. Building the full parser takes longer than many
+ * commands.
+ */
 function routesFor([group, verb]: readonly string[], routes: readonly Route[]): readonly Route[] {
   const ofGroup = routes.filter(({ words }) => words[0] === group);
   if (ofGroup.length === 0) return routes;
@@ -93,7 +96,7 @@ export function fullPath(path: readonly string[]): readonly string[] {
   return path.length === 1 && shortForms.includes(path[0] ?? "") ? ["kv", ...path] : path;
 }
 
-/** The parser of all routes; it calls `decide` with what a command line turns out to ask for. */
+/** Builds the parser for the routes. It calls `decide` with the parsed request. */
 function buildParser(routes: readonly Route[], decide: (decision: () => Invocation) => void): CommandUnknownOpts {
   const root = newParser([]);
   addOptions(root, globalOptions);
@@ -117,7 +120,7 @@ function buildParser(routes: readonly Route[], decide: (decision: () => Invocati
   return root;
 }
 
-/** Commander wants to leave: for help, or because the command line is wrong. */
+/** Thrown in place of commander's exit, for help or for a usage error. */
 class Stopped extends Error {
   readonly path: readonly string[];
   readonly parser: CommandUnknownOpts;
@@ -131,7 +134,7 @@ class Stopped extends Error {
   }
 }
 
-/** A parser for the words of `path` that prints nothing and leaves only by throwing {@link Stopped}. */
+/** A parser for the words of `path` that prints nothing and throws {@link Stopped} instead of exiting. */
 function newParser(path: readonly string[]): CommandUnknownOpts {
   const parser: CommandUnknownOpts = new Parser(path.at(-1) ?? "proa");
   return parser
@@ -153,7 +156,7 @@ const silence = {
   getErrHasColors: () => false,
 };
 
-/** The parser of the group that a verb belongs to, made when it is the first of its group. */
+/** The parser of a command's group, created on first use. */
 function groupOf(root: CommandUnknownOpts, path: readonly string[]): CommandUnknownOpts {
   const [group] = path;
   if (group === undefined || path.length === 1) return root;
@@ -165,8 +168,8 @@ function groupOf(root: CommandUnknownOpts, path: readonly string[]): CommandUnkn
 }
 
 /**
- * A verb that others stand below, as `demo up` below `demo`, takes every option that it knows from anywhere on the line:
- * hands `verb` those that it has too, and refuses the others, so that none is ignored.
+ * A parent command, such as `demo` for `demo up`, consumes its own options anywhere on the line. Passes on those that
+ * `verb` also has, and rejects the others, so that none is ignored.
  */
 function takeOver(group: CommandUnknownOpts, verb: CommandUnknownOpts, path: readonly string[]): void {
   for (const taken of group.options) {
@@ -183,7 +186,7 @@ function takeOver(group: CommandUnknownOpts, verb: CommandUnknownOpts, path: rea
   }
 }
 
-/** A global option is taken from anywhere on the line: a command that has one of that name gets what was typed, too. */
+/** Global options are consumed anywhere on the line. A command with an option of the same name gets the value too. */
 function shareOptions(root: CommandUnknownOpts, parser: CommandUnknownOpts): void {
   for (const name of parser.options.map((own) => own.attributeName())) {
     const texts: unknown = root.getOptionValue(name);
@@ -221,7 +224,7 @@ export function optionFlags(name: string, spec: OptionOutline): string {
   return `${short}--${kebabCase(name)}${value}`;
 }
 
-/** `meant` finds the command line of proa for words and options of another program. */
+/** `meant` translates the words and options of another program into a proa command line. */
 function invocationOfStop(
   { path, parser, reason }: Stopped,
   meant: { words(typed: readonly string[]): string | null; options(): string | null },
@@ -241,7 +244,7 @@ function invocationOfStop(
   });
 }
 
-/** More words than a command takes; the first is an unknown verb where the command has verbs. */
+/** The error for surplus words. If the command has subcommands, the first word is an unknown subcommand. */
 function excessOf(parser: CommandUnknownOpts): string {
   const { args, commands, registeredArguments } = parser;
   const excess = args[registeredArguments.length] ?? "";

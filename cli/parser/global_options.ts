@@ -1,4 +1,4 @@
-/** The flags that every command takes: what they are, and what holds of flag, variable and default. */
+/** The global flags, and the precedence of flag, environment variable and default. */
 import { flag, InvalidValueError, option } from "./command.ts";
 import type { Input, OptionSpec } from "./command.ts";
 import { pathText } from "./home_path.ts";
@@ -6,7 +6,7 @@ import { choice, duration, serviceList, spaceName, switchText, text } from "./va
 import type { Environment, Globals } from "../context.ts";
 import { ProaError } from "../../src/lib/errors.ts";
 
-/** The global flags. All but `--json`, `--version` and `--help` have a twin in the environment. */
+/** The global flags. All but `--json`, `--version` and `--help` have an environment variable. */
 export const globalOptions = {
   endpoints: option("list", serviceList, "service ports to connect to, as host:port,… or https://host:port,…", {
     short: "e",
@@ -42,16 +42,16 @@ export const globalOptions = {
 
 export type GlobalInput = Input<Record<never, never>, typeof globalOptions>["options"];
 
-/** The variable that stands for `--key`: in PROA_KEY, commands of `proa kv watch --exec` find the key that has changed. */
+/** The variable for `--key`. PROA_KEY is taken: `proa kv watch --exec` passes the changed key in it. */
 export const certKeyVariable = "PROA_CERT_KEY";
 
-/** The name of the environment variable that stands for a global flag. */
+/** The name of the environment variable for a global flag. */
 export function environmentTwin(name: string): string | null {
   if (name === "key") return certKeyVariable;
   return ["json", "version"].includes(name) ? null : `PROA_${name.toUpperCase()}`;
 }
 
-/** Decides what holds. Throws USAGE for a wrong value in the environment, or for flags that contradict each other. */
+/** Resolves the effective values. Throws USAGE for an invalid variable or for conflicting flags. */
 export function resolveGlobals(input: GlobalInput, env: Environment): Globals {
   if (input.json && input.output !== undefined && input.output !== "json") {
     throw new ProaError("USAGE", `Cannot print in two formats: --json and --output ${input.output}`, {
@@ -88,7 +88,7 @@ function switchOf(name: string, env: Environment): boolean {
   return readVariable(variable, env[variable] ?? "", switchText);
 }
 
-/** Reads what a variable of the environment says; blanks around it count only where any text will do. Throws USAGE that names it. */
+/** Parses an environment variable, trimmed unless it takes arbitrary text. Throws USAGE with its name. */
 export function readVariable<T>(variable: string, value: string, read: (text: string) => T): T {
   try {
     return read(value);

@@ -1,4 +1,4 @@
-/** Help pages, made of the table of commands: everything, a group, or one verb. Makes texts, and prints nothing. */
+/** Builds help pages from the table of commands: the overview, a group or one command. Prints nothing. */
 import type { CommandOutline, OptionOutline } from "../context.ts";
 import type { Command } from "./command.ts";
 import { kebabCase } from "./command.ts";

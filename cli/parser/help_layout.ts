@@ -1,4 +1,4 @@
-/** Sets help pages in lines that fit a terminal, down to narrow ones. Commands stay such that they can be pasted. */
+/** Wraps help pages to the terminal's width. Wrapped commands can still be pasted into a shell. */
 
 /** A term and what it means; the meaning may be empty. */
 export type Row = readonly [term: string, meaning: string];
@@ -16,9 +16,9 @@ interface Section {
 /** Longer lines are hard to read, however wide the terminal is. */
 export const columnsMax = 100;
 const columnsMin = 20;
-/** A term longer than this does not push the column of meanings to the right: its meaning goes on the next line. */
+/** A longer term does not widen the column: its description starts on the next line. */
 const termColumnsMax = 36;
-/** With less room for them, meanings stand below their terms. */
+/** If the column of descriptions would be narrower, descriptions go below their terms. */
 const meaningColumnsMin = 30;
 
 /** The parts that are not empty, one below the other. */
@@ -44,11 +44,11 @@ function sectionText({ title, rows, areLines = false }: Section, width: number):
 
 interface Setting {
   readonly width: number;
-  /** What stands before all lines but the first. */
+  /** The prefix of all lines but the first. */
   readonly indent?: number;
-  /** What stands before the first line; default: as before the others. */
+  /** The prefix of the first line. Default: that of the other lines. */
   readonly first?: number;
-  /** What a line that goes on ends with. */
+  /** The suffix of a line that is continued. */
   readonly goesOn?: string;
 }
 
@@ -75,7 +75,7 @@ function wrapLines(text: string, width: number): string {
     .join("\n  ");
 }
 
-/** A word in single quotes as several that a shell puts together again: there must be no blank between them. */
+/** Splits a single-quoted word into adjacent pieces, which a shell joins again if no space separates them. */
 function foldQuoted(word: string, width: number): string {
   if (!/^'[^']*'$/.test(word)) return word;
   return cut(word.slice(1, -1), width - 7)

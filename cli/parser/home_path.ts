@@ -1,12 +1,12 @@
-/** The home directory at the beginning of a path, which a shell does not expand after `--data=~` or in quotes, nor anything in a file. */
+/** Expands a leading home directory in paths. Shells do not expand it after `--data=`, in quotes or in files. */
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { InvalidValueError } from "./command.ts";
 import type { Parse } from "./command.ts";
 
 /**
- * `typed` with the home directory in place of `~` or `$HOME`. Throws for what would make a file of another name than was
- * meant: the home directory of another user, another variable, a line end from `"C:\new"`. Such a file is taken where it exists.
+ * Replaces `~` or `$HOME` with the home directory. Throws for paths that are probably mistakes, unless the file exists:
+ * another user's home directory, another variable, or a newline from `"C:\new"`.
  */
 export function homePath(typed: string): string {
   const path = typed.replace(/^\$(?:HOME|\{HOME\})(?=[/\\]|$)/, "~");

@@ -1,12 +1,12 @@
-/** `--prefix` wherever keys are named: followed by a prefix, or alone after a key, as etcdctl takes it. */
+/** The `--prefix` option: followed by a prefix, or without a value after a key, as in etcdctl. */
 import { option } from "./command.ts";
 import type { OptionSpec } from "./command.ts";
 import { usageError } from "./usage_error.ts";
 
-/** What stands for a prefix that was left out: no argument of a process can hold it. */
+/** The placeholder for an omitted prefix. No process argument can contain it. */
 const left = "\0";
 
-/** The option; true where it stands alone. */
+/** The option; true if it has no value. */
 export function prefixOption(description: string): OptionSpec<string | true | undefined> {
   return option("prefix", (text) => text === left || text, description);
 }
@@ -20,7 +20,7 @@ export function markLonePrefix(argv: readonly string[]): readonly string[] {
   });
 }
 
-/** What is asked for: a key, or a prefix, or neither. Throws USAGE for both, and for a lone `--prefix` without a key. */
+/** The selected key or prefix, if any. Throws USAGE for both, and for a lone `--prefix` without a key. */
 export function keyOrPrefix(
   { key, prefix }: { readonly key: string | undefined; readonly prefix: string | true | undefined },
   verb: string,

@@ -1,10 +1,13 @@
 /** Words of etcdctl, redis-cli, kubectl, consul and shells, and the commands that do the same here. */
 import { quoteLine } from "../../src/lib/shell_quote.ts";
 
-/** Takes nothing over: a revision to compact to is no setting. */
+/** Carries no arguments over, because a compaction revision is not a setting. */
 const settings = "cluster set";
 
-/** By the words in lower case. They are no aliases, so that scripts have one name for each thing. What follows … stands at the end of the line. */
+/**
+ * Keyed by lower-case words. These are suggestions, not aliases, so that scripts use one name per command. Text after …
+ * is appended to the line.
+ */
 const synonyms = (): Readonly<Record<string, string>> => ({
   ...each("set write", "kv put"),
   ...each("setnx", "kv put … --if-absent"),
@@ -98,7 +101,7 @@ const synonyms = (): Readonly<Record<string, string>> => ({
   ...below("wait", { ...each("up healthy serving", "ready") }),
 });
 
-/** Options of the same programs, by what they are here; nothing where proa does so without one. */
+/** Options of those programs and their proa equivalents; empty if proa does the same by default. */
 const optionSynonyms = (): Readonly<Record<string, string>> => ({
   ...each("-w --write-out --format", "--output"),
   ...each("--endpoint --server --http-addr -http-addr", "--endpoints"),
@@ -109,7 +112,7 @@ const optionSynonyms = (): Readonly<Record<string, string>> => ({
   ...each("--print-value-only", ""),
 });
 
-/** The command line with the options of proa in the place of those of other programs; null where that is none that would run. */
+/** Replaces the options of other programs with proa's. Returns null if the result is not a valid command line. */
 export function withOwnOptions(argv: readonly string[], accepts: (argv: readonly string[]) => boolean): string | null {
   const known = optionSynonyms();
   const line = argv.flatMap((text) => {
@@ -123,8 +126,8 @@ export function withOwnOptions(argv: readonly string[], accepts: (argv: readonly
 }
 
 /**
- * The command line that means what `argv` wants, ready to be pasted; null where none is known. `typed` are the words of
- * the command in it, `accepts` says whether a command line would run.
+ * The proa command line that is equivalent to `argv`, ready to paste; null if none is known. `typed` are the command's
+ * words in `argv`, and `accepts` tests whether a command line is valid.
  */
 export function meantLine(
   argv: readonly string[],
@@ -151,7 +154,7 @@ export function meantLine(
   return null;
 }
 
-/** `argv` with `meant` in the place of the first of `words`, and without the others; options between them stay. */
+/** Replaces the first of `words` in `argv` with `meant` and drops the others. Options between them stay. */
 function replaceWords(argv: readonly string[], words: readonly string[], meant: readonly string[]): readonly string[] {
   const left = [...words];
   return argv.flatMap((text) => {

@@ -2,10 +2,10 @@
 import { isatty, WriteStream } from "node:tty";
 import type { Environment } from "../context.ts";
 
-/** Where there is no terminal, as in a file. */
+/** The width if there is no terminal. */
 const columnsDefault = 80;
 
-/** As COLUMNS says, else the width of the terminal that stdout, stderr or stdin is: with stdout piped, one of the others may be. */
+/** COLUMNS, or else the width of whichever of stdout, stderr and stdin is a terminal. */
 export function terminalColumns(env: Environment): number {
   const wanted = Number(env["COLUMNS"]);
   if (Number.isSafeInteger(wanted) && wanted > 0) return wanted;

@@ -1,4 +1,4 @@
-/** Values of the command line: durations, numbers, choices, lists. Each parser says what it expected instead. */
+/** Parsers for command-line values: durations, numbers, choices, lists. Their errors state what was expected. */
 import { InvalidValueError } from "./command.ts";
 import type { Parse } from "./command.ts";
 import {
@@ -48,7 +48,7 @@ export const byteSize: Parse<number> = (value) => {
   return bytes;
 };
 
-/** The same, or a word that stands for no limit. */
+/** The same, or a word that means no limit. */
 export function sizeOr<const W extends string>(word: W): Parse<number | W> {
   return (value) => {
     if (value.toLowerCase() === word) return word;
@@ -98,7 +98,7 @@ export function choice<const T extends string>(...words: readonly T[]): Parse<T>
   return Object.assign(parse, { words });
 }
 
-/** What separates the elements of a list, `parse` reads each; empty elements are refused. */
+/** Splits a list at a separator and reads each element with `parse`. Empty elements are rejected. */
 export function list<T>(separator: string, parse: Parse<T>): Parse<readonly T[]> {
   return (value) =>
     value.split(separator).map((element) => {
@@ -109,7 +109,7 @@ export function list<T>(separator: string, parse: Parse<T>): Parse<readonly T[]>
     });
 }
 
-/** `1`, `true`, `yes` or `0`, `false`, `no`, as environment variables say it; empty is no. */
+/** A boolean environment variable: `1`, `true`, `yes` or `0`, `false`, `no`. Empty means false. */
 export const switchText: Parse<boolean> = (value) => {
   const word = value.toLowerCase();
   if (["1", "true", "yes"].includes(word)) return true;
@@ -126,14 +126,14 @@ function endpointIn(reading: EndpointReading): string {
   throw new InvalidValueError(`expected host:port, such as 127.0.0.1:5001${reason === null ? "" : `; ${reason}`}`);
 }
 
-/** Node ids, as `1,2,4`: each once, in any order; ascending afterwards. */
+/** Distinct node ids in any order, such as `1,2,4`. Returns them sorted. */
 export const idList: Parse<readonly number[]> = (value) => {
   const ids = value.split(/[,;]/).map((id) => integer(1, 0xffff_ffff)(id.trim()));
   if (new Set(ids).size !== ids.length) throw new InvalidValueError("expected each node id once");
   return ids.sort((a, b) => a - b);
 };
 
-/** The same, or a word that stands for another choice. */
+/** The same, or a word that selects an alternative. */
 export function idListOr<const W extends string>(word: W): Parse<readonly number[] | W> {
   return (value) => (value.toLowerCase() === word ? word : idList(value));
 }
@@ -141,7 +141,7 @@ export function idListOr<const W extends string>(word: W): Parse<readonly number
 /** Service ports, as `host:port,…`: each once; blanks and line ends may separate them, too. */
 export const endpointList: Parse<readonly string[]> = (value) => [...new Set(splitEndpoints(value).map(endpoint))];
 
-/** The same, each with `https://` before it where it is named so: then all of them have to be. */
+/** The same, but keeps `https://`, which must be on all endpoints or on none. */
 export const serviceList: Parse<readonly string[]> = (value) => {
   const endpoints = [...new Set(splitEndpoints(value).map((each) => endpointIn(readClientEndpoint(each))))];
   const said = new Set(splitEndpoints(value).map((element) => isNamedSecure(element) === true));

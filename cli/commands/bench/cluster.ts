@@ -1,4 +1,4 @@
-/** A cluster for one run of `proa bench`: real nodes in a directory that is removed with them, however the run ends. */
+/** A temporary cluster for one run of `proa bench`. Its nodes and their directory are removed however the run ends. */
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -14,22 +14,22 @@ import { formatHostPort, type ServerAddress } from "../../../src/local/server_li
 export interface BenchClusterPlan {
   readonly nodes: number;
   readonly transport: TransportKind;
-  /** Which share of the packets between the nodes is lost, in a relay; null: there is none. */
+  /** The packet loss rate of the relays between the nodes; null for no relays. */
   readonly lossRate: number | null;
 }
 
-/** How long the nodes may take to serve. Milliseconds. */
+/** How many milliseconds the nodes may take to become ready. */
 const startMs = 30_000;
-/** The largest datagram on a path that loses packets: such paths have packets of this size. Bytes. */
+/** The maximum datagram size in bytes on a lossy path, as on a real network. */
 const mtu = 1200;
-/** The losses of one run are those of any other. */
+/** A fixed seed, so that runs are comparable. */
 const seed = 1;
 
 export class BenchCluster {
   private readonly cluster: LocalCluster;
   private servers: readonly ServerAddress[] = [];
   private relays: LossyRelays | null = null;
-  /** The end of the start, however it came. */
+  /** Settles when the start has succeeded or failed. */
   private started: Promise<unknown> = Promise.resolve();
   private removed = false;
 
@@ -45,7 +45,7 @@ export class BenchCluster {
     return this.servers.map(({ service }) => formatHostPort(service));
   }
 
-  /** Starts nodes that end with this process, on ports that were free. Throws LOCAL_RESOURCE when they do not serve. */
+  /** Starts nodes on free ports. They exit with this process. Throws LOCAL_RESOURCE if they do not become ready. */
   async start(plan: BenchClusterPlan): Promise<void> {
     const host = "127.0.0.1";
     const ports = await freePorts(host, 2 * plan.nodes);
@@ -66,12 +66,12 @@ export class BenchCluster {
     });
   }
 
-  /** Ends the nodes and removes all that they wrote, also in the middle of their start. */
+  /** Stops the nodes and deletes their data, even during their start. */
   async remove(): Promise<void> {
     this.removed = true;
     await this.cluster.stopChildren();
-    await this.started; // it has lost its nodes
-    await this.cluster.stopChildren(); // those that it started while the others ended
+    await this.started; // the start fails once its nodes are gone
+    await this.cluster.stopChildren(); // nodes that were started while the others stopped
     this.relays?.close();
     rmSync(this.directory, { recursive: true, force: true });
   }
@@ -79,7 +79,7 @@ export class BenchCluster {
   private async startNodes(file: ClusterFile, lossRate: number | null): Promise<StartFailure | null> {
     const failure = await this.cluster.start(file, performance.now() + startMs);
     if (failure !== null || lossRate === null || this.removed) return failure;
-    // Nodes know each other by the list of their first start; from the second on a list only says where the others are.
+    // The list of the first start identifies the cluster. The lists of later starts only update the addresses.
     await this.cluster.stopChildren();
     await this.startBehindRelays(file, lossRate);
     return this.cluster.becomesReady(file.servers, performance.now() + startMs);

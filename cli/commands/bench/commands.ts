@@ -3,7 +3,7 @@ import { command, flag, option, optionOr } from "../../parser/command.ts";
 import { choice, duration, integer, list, percent } from "../../parser/values.ts";
 import { localNodesMax } from "../../../src/local/server_list.ts";
 
-/** Where so much is lost, nothing is left to measure. */
+/** Higher loss rates leave nothing to measure. */
 const lossPercentMax = 50;
 
 const bench = command({

@@ -1,4 +1,4 @@
-/** The bytes that `proa bench` sends, and what the answers to them say. Draws keys at random; knows no time and no connection. */
+/** Encodes the requests of `proa bench` with random keys, and checks the responses. Has no clock and does no I/O. */
 import { assert } from "../../../src/lib/assert.ts";
 import { ByteReader } from "../../../src/lib/byte_reader.ts";
 import { ByteWriter } from "../../../src/lib/byte_writer.ts";
@@ -8,7 +8,7 @@ import { readGetAnswer, readResult, writeGet, writePut } from "../../../src/wire
 import type { KeyHistory, Recorded } from "./history.ts";
 import type { BenchPlan, Operation } from "./plan.ts";
 
-/** Requests that travel together. */
+/** A batch of requests. */
 export interface Frame {
   readonly op: Operation;
   readonly count: number;
@@ -28,7 +28,7 @@ export class FrameMaker {
   private readonly key = new Uint8Array(keyPrefix.length + keyDigits);
   private readonly value: Uint8Array;
 
-  /** `history` records every request, and chooses its key; null when nothing is to be checked. */
+  /** `history` records every request and chooses its key; null without `--check`. */
   constructor(
     private readonly plan: Pick<BenchPlan, "keyCount" | "valueBytes">,
     private readonly history: KeyHistory | null,
@@ -56,7 +56,7 @@ export class FrameMaker {
     return { op: "put", count, body: this.writer.peek(), recorded: [] };
   }
 
-  /** Throws {@link CorruptError} unless `body` answers each request of a frame; tells the history what was found. */
+  /** Records the results in the history. Throws {@link CorruptError} unless `body` has one per request. */
   readAnswers({ op, count, recorded }: Frame, body: Uint8Array): void {
     const reader = new ByteReader(body);
     for (let i = 0; i < count; i++) {
@@ -81,7 +81,7 @@ export class FrameMaker {
     else writeGet(this.writer, key);
   }
 
-  /** The same bytes each time. */
+  /** The same value for every put. */
   private keyOf(number: number): Uint8Array {
     assert(number < 10 ** keyDigits, "key number has more than ten digits");
     let rest = number;
@@ -93,7 +93,7 @@ export class FrameMaker {
   }
 }
 
-/** The number in the value that a get found; 0: no such key. */
+/** The number in the value that a get returned; 0 if the key does not exist. */
 function foundValue(reader: ByteReader): number {
   const { state } = readGetAnswer(reader);
   if (state === null) return 0;

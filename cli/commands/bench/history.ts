@@ -1,6 +1,6 @@
 /**
- * What a checked run asked and was answered, key by key, and whether one register a key could have answered so. A key is
- * used a few times, then judged and forgotten, and another takes its place: so memory and time stay bounded however long it runs.
+ * Records the requests of a `--check` run and verifies that each key behaves as a linearizable register. A key is used
+ * a few times, then checked and replaced, so memory and time stay bounded in runs of any length.
  */
 import { assert } from "../../../src/lib/assert.ts";
 import { seededRandom } from "../../../src/lib/random.ts";
@@ -13,7 +13,7 @@ export interface Recorded {
   readonly key: Uint8Array;
   /** The number that its put writes; 0 for a get. */
   readonly value: number;
-  /** `found` is what a get found: the number of a put, 0 for no such key; null for a put. */
+  /** `found` is the number that a get returned, 0 for a missing key, and null for a put. */
   answered(found: number | null): void;
   /** It had no effect, and never will. */
   refused(): void;
@@ -21,17 +21,17 @@ export interface Recorded {
   lost(): void;
 }
 
-/** What became of the keys so far. */
+/** The results of the checks so far. */
 export interface CheckSummary {
   readonly operations: number;
   readonly keys: number;
-  /** Keys whose check was given up: too many requests at the same time. */
+  /** Keys whose check was abandoned because too many requests overlapped. */
   readonly undecided: number;
-  /** The first keys whose answers contradict each other. */
+  /** The first keys whose history is not linearizable. */
   readonly violations: readonly string[];
 }
 
-/** How often a key is used. The search for an order of more of them would take too long where many overlap. */
+/** Requests per key. With more, the search for a linearization takes too long when many overlap. */
 const operationsPerKey = 64;
 const stepsMax = 200_000;
 const violationsShown = 10;
@@ -67,7 +67,7 @@ export class KeyHistory {
   private judgedKeys = 0;
   private undecided = 0;
 
-  /** `run` is part of the name of every key, and must be new: a key that exists already would look like a wrong answer. */
+  /** `run` is part of every key and must be unique, because an existing key would look like a violation. */
   constructor({ keyCount, run }: { readonly keyCount: number; readonly run: string }) {
     this.run = run;
     this.slots = Array.from({ length: keyCount }, () => this.newKey());
@@ -92,7 +92,7 @@ export class KeyHistory {
     };
   }
 
-  /** Judges what is left. Every request must have ended. */
+  /** Checks the remaining keys. Every request must have ended. */
   finish(): CheckSummary {
     for (const key of this.slots) {
       assert(key.open === 0, "a request of a checked run has no end");

@@ -1,4 +1,4 @@
-/** One connection of `proa bench`. Follows the leader, and pauses while none serves; never sends a frame twice. */
+/** One connection of `proa bench`. Follows the leader, pauses while there is none, and never resends a frame. */
 import { RpcConnection } from "../../../src/client/rpc/connection.ts";
 import type { RpcOutcome } from "../../../src/client/rpc/connection.ts";
 import { systemClock } from "../../../src/runtime/system_clock.ts";
@@ -6,16 +6,16 @@ import type { Frame, FrameMaker } from "./frames.ts";
 import type { Consistency } from "./plan.ts";
 import type { Route } from "./route.ts";
 
-/** How the requests of a frame ended, all in the same way. */
+/** The common outcome of the requests of a frame. */
 export type FrameEnd = "ok" | "notApplied" | "unknown";
 
 /** How long a request may take before its outcome counts as unknown. Milliseconds. */
 const requestMs = 5000;
 const connectMs = 1000;
-/** How long no request is sent after a refusal: at once it would add to an overload. Milliseconds. */
+/** The backoff after a rejection, in milliseconds. An immediate retry would add to an overload. */
 const pauseMs = 10;
 
-/** A connection, and how many frames it has not answered. */
+/** A connection and its number of frames in flight. */
 interface Way {
   readonly endpoint: string;
   readonly connection: RpcConnection;
@@ -23,9 +23,9 @@ interface Way {
 }
 
 export class Lane {
-  /** Requests that are not answered. */
+  /** Requests in flight. */
   inFlight = 0;
-  /** Until when nothing is to be sent, on the clock of `performance.now()`. */
+  /** The end of the backoff, on `performance.now()`. */
   pausedUntil = 0;
   private waking = false;
   private current: Way | null = null;
@@ -45,12 +45,12 @@ export class Lane {
     return this.options.window - this.inFlight;
   }
 
-  /** The most requests that are unanswered at a time. */
+  /** The maximum number of requests in flight. */
   get window(): number {
     return this.options.window;
   }
 
-  /** Calls `resume` once the pause is over; once for all calls until then. */
+  /** Calls `resume` when the backoff ends. Calls during one backoff are coalesced. */
   afterPause(resume: () => void): void {
     if (this.waking) return;
     this.waking = true;
@@ -92,7 +92,10 @@ export class Lane {
     this.current?.connection.close();
   }
 
-  /** The way to where the route leads now. One before it is closed when its requests are answered: a leader that is cut off holds them for long. */
+  /**
+   * The connection to the current target. An old one is closed only after its requests end, which can take long on a
+   * partitioned leader.
+   */
   private open(): Way {
     const endpoint = this.options.route.endpointOf(this.options.number);
     if (this.current?.endpoint === endpoint) return this.current;

@@ -1,15 +1,15 @@
-/** The connections of a load and the requests in flight on them. Decides nothing about when to ask: counts how it ended. */
+/** The connections of a load and their requests in flight. Counts outcomes; loops.ts decides when to send. */
 import type { Frame, FrameMaker } from "./frames.ts";
 import { type FrameEnd, Lane } from "./lane.ts";
 import type { BenchPlan, Operation } from "./plan.ts";
 import type { Route } from "./route.ts";
 import type { Counters, Starts } from "./tally.ts";
 
-/** A frame holds at most about this much; a node refuses one that is larger than its limit of messages. Bytes. */
+/** The approximate size limit of a frame in bytes. Nodes reject frames above their message limit. */
 const frameBytesMax = 256 * 1024;
-/** A frame holds at most this many requests: with more the first of them would wait for the last. */
+/** The maximum number of requests per frame. With more, the first would wait too long for the last. */
 const frameRequestsMax = 512;
-/** Bytes of a request besides its value, about. */
+/** The approximate size of a request without its value, in bytes. */
 const requestOverheadBytes = 64;
 
 export class Load {
@@ -34,7 +34,7 @@ export class Load {
     this.requestsMax = Math.min(fitting, frameRequestsMax);
   }
 
-  /** What the next frame is to do: in a mixed load puts and gets take turns. */
+  /** The operation of the next frame. A mixed load alternates puts and gets. */
   nextOperation(): Operation {
     const { op } = this.plan;
     if (op !== "mixed") return op;
@@ -53,7 +53,7 @@ export class Load {
     });
   }
 
-  /** Puts `count` keys from number `first` on, without counting it. */
+  /** Puts `count` keys, starting at number `first`, without measuring them. */
   fill(
     lane: Lane,
     { first, count }: { readonly first: number; readonly count: number },
@@ -62,7 +62,7 @@ export class Load {
     this.send(lane, this.ports.frames.fill(first, count), done);
   }
 
-  /** Asks for nothing more, and waits until all that was asked is answered or given up. */
+  /** Stops sending, and waits until all requests in flight have completed or timed out. */
   async stop(): Promise<void> {
     this.stopped = true;
     if (this.inFlight > 0) await new Promise<void>((resolve) => (this.onIdle = resolve));

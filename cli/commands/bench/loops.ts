@@ -1,10 +1,10 @@
-/** When requests are asked: one loop for each kind of load, and one that puts every key once. */
+/** Schedules requests: one loop for each kind of load, and one that puts every key once. */
 import { sleep } from "../../../src/lib/sleep.ts";
 import type { Lane } from "./lane.ts";
 import type { Load } from "./load.ts";
 import type { Operation } from "./plan.ts";
 
-/** Begins the load that its plan describes; it goes on until the load is stopped. */
+/** Starts the load that the plan describes. It runs until it is stopped. */
 export function startLoop(load: Load): void {
   const { loop, inFlight } = load.plan;
   switch (loop.kind) {
@@ -21,10 +21,10 @@ export function startLoop(load: Load): void {
   }
 }
 
-/** A window holds at least this many frames, so that one can be on its way while another is worked on. */
+/** The minimum number of frames per window, so that one can be in transit while another is processed. */
 const framesPerWindow = 4;
 
-/** Sends frames until the lane has no room, and again whenever one is answered. */
+/** Sends frames until the lane is full, and again after each response. */
 function keepFull(load: Load, lane: Lane): void {
   const requestsMax = Math.min(load.requestsMax, Math.ceil(lane.window / framesPerWindow));
   while (!load.stopped && lane.room > 0) {
@@ -35,7 +35,7 @@ function keepFull(load: Load, lane: Lane): void {
   }
 }
 
-/** Collects what the callers of one connection ask in the same moment, so that it travels together. */
+/** Batches the concurrent requests of the callers on one connection. */
 class Desk {
   private readonly waiting: Record<Operation, (() => void)[]> = { put: [], get: [] };
   private collecting = false;
@@ -45,7 +45,7 @@ class Desk {
     private readonly lane: Lane,
   ) {}
 
-  /** Resolves when the request has ended, however it did. */
+  /** Resolves when the request has ended, whatever its outcome. */
   ask(op: Operation): Promise<void> {
     return new Promise((resolve) => {
       this.waiting[op].push(resolve);
@@ -69,7 +69,7 @@ class Desk {
     }
   }
 
-  /** Whether nothing is to be asked for a while. */
+  /** Whether the lane is backing off. */
   get isPaused(): boolean {
     return this.lane.pausedUntil > performance.now();
   }
@@ -81,7 +81,7 @@ class Desk {
   }
 }
 
-/** One caller: asks, waits for the end, and asks again. In a mixed load half of them begin with a put. */
+/** One closed-loop caller. In a mixed load, half of the callers begin with a put. */
 async function call(load: Load, desk: Desk | undefined, number: number): Promise<void> {
   const { op } = load.plan;
   for (let turn = number; desk !== undefined && !load.stopped; turn++) {
@@ -90,10 +90,10 @@ async function call(load: Load, desk: Desk | undefined, number: number): Promise
   }
 }
 
-/** How often an open loop looks whose time has come. Milliseconds. */
+/** How often an open loop sends the requests that are due, in milliseconds. */
 const tickMs = 1;
 
-/** Requests that begin at a fixed rate. Those that find no room wait, and are timed from when they should have begun. */
+/** Starts requests at a fixed rate. If the lanes are full, requests queue and are timed from their scheduled start. */
 class Schedule {
   private readonly stepMs: number;
   private readonly startedAt = performance.now();
@@ -127,7 +127,7 @@ class Schedule {
     }
   };
 
-  /** The lanes take turns. */
+  /** Round-robin over the lanes. */
   private freeLane(): Lane | null {
     const { lanes } = this.load;
     const now = performance.now();
@@ -153,7 +153,7 @@ export async function fillKeys(load: Load): Promise<void> {
   await Promise.all(load.lanes.flatMap((lane) => Array.from({ length: framesPerWindow }, () => fillLane(lane))));
 }
 
-/** Puts some keys, again and again until it is done. */
+/** Puts some keys, retrying until it succeeds. */
 async function fillRange(
   load: Load,
   lane: Lane,

@@ -1,4 +1,4 @@
-/** What one run of `proa bench` is to do: the options, made consistent before anything is touched. */
+/** Validates the options of `proa bench` and turns them into a plan, before any I/O. */
 import { usageError } from "../../parser/usage_error.ts";
 import type { TransportKind } from "../../../src/local/cluster_file.ts";
 
@@ -18,9 +18,9 @@ export interface BenchRequest {
   readonly duration: number;
   readonly warmup: number;
   readonly local: number | undefined;
-  /** What carries the messages between the nodes of a local cluster, one after the other. */
+  /** The peer transports to measure on a local cluster. */
   readonly transport: readonly TransportKind[] | undefined;
-  /** What is lost between them, in percent of all packets, one after the other. */
+  /** The packet loss rates to measure, in percent. */
   readonly loss: readonly number[] | undefined;
   readonly check: boolean;
 }
@@ -28,13 +28,13 @@ export interface BenchRequest {
 export interface BenchPlan {
   readonly op: Operation | "mixed";
   readonly consistency: Consistency;
-  /** The most requests that are unanswered at a time, over all connections. */
+  /** The maximum number of requests in flight, over all connections. */
   readonly inFlight: number;
   readonly connections: number;
   /**
-   * - `window`: whenever requests are answered, as many follow.
-   * - `callers`: each of `inFlight` callers asks again when it has its answer.
-   * - `rate`: requests begin when their time has come.
+   * - `window`: each completed request is replaced by a new one.
+   * - `callers`: each of `inFlight` callers waits for a response before its next request.
+   * - `rate`: requests start on a fixed schedule.
    */
   readonly loop: { readonly kind: "window" | "callers" } | { readonly kind: "rate"; readonly perSecond: number };
   readonly valueBytes: number;
@@ -43,11 +43,11 @@ export interface BenchPlan {
 }
 
 const inFlightDefault = 128;
-/** Without a bound a cluster that is too slow for the rate would fill the memory of the client instead of its queue. */
+/** Without this bound, a cluster that is too slow for the rate would exhaust the client's memory. */
 const inFlightDefaultAtRate = 10_000;
-/** Each key in use keeps its last answers in memory. */
+/** Each key in use keeps its recent responses in memory. */
 const checkedKeysMax = 10_000;
-/** The number that tells the values of a checked run apart. Bytes. */
+/** The size in bytes of the number that makes each value of a checked run unique. */
 const checkedValueBytesMin = 8;
 
 /** Throws USAGE for options that contradict each other. */

@@ -1,4 +1,4 @@
-/** What `proa bench` prints: a line a second, and the result as text or JSON. Pure: makes texts of numbers. */
+/** Formats the output of `proa bench`: one line per second, and the result as text or JSON. Does no I/O. */
 import { cpus, release } from "node:os";
 import { table } from "../../output/table.ts";
 import type { Histogram } from "../../../src/lib/histogram.ts";
@@ -6,7 +6,7 @@ import type { CheckSummary } from "./history.ts";
 import type { BenchPlan } from "./plan.ts";
 import type { Tally } from "./tally.ts";
 
-/** What `--json` prints: a contract. Latencies are of the requests that were answered. */
+/** The stable output of `--json`. Latencies cover only successful requests. */
 export interface BenchJson {
   readonly op: BenchPlan["op"];
   readonly consistency: BenchPlan["consistency"];
@@ -50,7 +50,7 @@ export function benchJson(plan: BenchPlan, { tally, elapsedMs }: Measured): Benc
   };
 }
 
-/** The result for people. */
+/** The result as text. */
 export function benchText(plan: BenchPlan, { tally, elapsedMs }: Measured, check: CheckSummary | null): string {
   const { latency } = tally;
   const facts: (readonly [name: string, value: string])[] = [
@@ -99,7 +99,7 @@ function bar(share: number): string {
 
 const histogramWidth = 40;
 
-/** How many requests were answered within 100 µs, 200 µs, 400 µs, …, from the first to the last that were. */
+/** A latency histogram with buckets of 100 µs, 200 µs, 400 µs, …, without empty buckets at either end. */
 function histogramText(latency: Histogram): string {
   if (latency.count === 0) return "";
   const rows: string[][] = [];
@@ -140,7 +140,7 @@ function perSecond(count: number, spanMs: number): number {
   return spanMs <= 0 ? 0 : Math.round((count * 1000) / spanMs);
 }
 
-/** A whole number with its thousands apart. */
+/** An integer with thousands separators. */
 export function grouped(value: number): string {
   return String(value).replace(/\B(?=(\d{3})+$)/g, ",");
 }

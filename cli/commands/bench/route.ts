@@ -1,4 +1,4 @@
-/** Where the requests of `proa bench` go: to the leader, or to all nodes alike. Looks again when something goes wrong. */
+/** Routes the requests of `proa bench` to the leader or evenly to all nodes. Repeats discovery after a failure. */
 import { leaderOf, silentLines } from "../../client/cluster_view.ts";
 import { survey } from "../../client/survey.ts";
 import { sleep } from "../../../src/lib/sleep.ts";
@@ -7,7 +7,7 @@ import type { RpcOutcome } from "../../../src/client/rpc/connection.ts";
 import { assert } from "../../../src/lib/assert.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
 
-/** How long a look at the nodes may take, and how often one is taken while something is wrong. Milliseconds. */
+/** The timeout of a discovery, and its interval during failures. Milliseconds. */
 const lookMs = 1000;
 const pauseMs = 100;
 
@@ -20,7 +20,7 @@ interface View {
 export class Route {
   private looking = false;
   private closed = false;
-  /** What went wrong last; null if nothing did. */
+  /** The last error, or null. */
   trouble: ProaError | null = null;
 
   private constructor(
@@ -43,7 +43,7 @@ export class Route {
     }
   }
 
-  /** Where connection `number` is to go. */
+  /** The endpoint for connection `number`. */
   endpointOf(number: number): string {
     const { nodes, leader } = this.view;
     if (!this.spread) return leader;
@@ -52,7 +52,7 @@ export class Route {
     return endpoint;
   }
 
-  /** Something was refused or lost: perhaps another node leads. */
+  /** A request was rejected or lost, so the leader may have changed. */
   onTrouble(outcome: Exclude<RpcOutcome, { kind: "done" }>): void {
     this.trouble = outcome.kind === "refused" ? outcome.error : lostError(outcome.reason);
     if (outcome.kind === "refused" && outcome.error.code === "OVERLOADED") return;

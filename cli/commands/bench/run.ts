@@ -1,4 +1,4 @@
-/** One run of `proa bench`, with a cluster of its own or against one that runs; Ctrl-C ends it in order, with what was measured. */
+/** One run of `proa bench`, on a temporary or an existing cluster. Ctrl-C ends it and prints the results so far. */
 import { randomBytes } from "node:crypto";
 import type { Context } from "../../context.ts";
 import { endpointsOf } from "../../client/endpoints.ts";
@@ -16,7 +16,7 @@ import { benchJson, benchText, progressText } from "./report.ts";
 import { Route } from "./route.ts";
 import { Counters } from "./tally.ts";
 
-/** How long a leader is looked for, and the end of a first request, unless `--timeout` says otherwise. Milliseconds. */
+/** The default timeout for finding a leader and for the first request, in milliseconds. */
 const leaderMs = 5000;
 const progressMs = 1000;
 
@@ -102,7 +102,7 @@ async function watch(
   }
 }
 
-/** Where the first request takes longer than the measurement was to last, it lasts until that has ended, within reason. */
+/** Extends the measurement, up to a limit, until the first request has completed. */
 async function firstEnd({ total }: Counters, end: RunEnd): Promise<void> {
   const deadline = performance.now() + leaderMs;
   const isEmpty = (): boolean => total.ok + total.notApplied + total.unknown === 0;

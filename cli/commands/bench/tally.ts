@@ -1,15 +1,15 @@
-/** Counts how requests ended and how long they took: over the whole measurement, and since the last look. */
+/** Counts outcomes and latencies, for the whole measurement and for the current reporting interval. */
 import { Histogram } from "../../../src/lib/histogram.ts";
 import type { FrameEnd } from "./lane.ts";
 import type { Operation } from "./plan.ts";
 
-/** How some requests ended. */
+/** The outcomes of a set of requests. */
 export class Tally {
   puts = 0;
   gets = 0;
   notApplied = 0;
   unknown = 0;
-  /** Microseconds of those that were answered. */
+  /** The latencies of successful requests, in microseconds. */
   readonly latency = new Histogram();
 
   get ok(): number {
@@ -25,7 +25,7 @@ export class Tally {
   }
 }
 
-/** When requests that travel together began: the first at `first`, each of the others `step` later. Milliseconds. */
+/** The start times of a batch in milliseconds: the first request at `first`, and the others `step` apart. */
 export interface Starts {
   readonly first: number;
   readonly step: number;
@@ -34,22 +34,22 @@ export interface Starts {
 export class Counters {
   readonly total = new Tally();
   readonly recent = new Tally();
-  /** From when until when answers count, on the clock of `performance.now()`. */
+  /** The measurement period, on `performance.now()`. */
   private from = Infinity;
   private until = Infinity;
 
-  /** What ends from now on counts. */
+  /** Starts the measurement. */
   begin(now: number): void {
     this.from = now;
     this.recent.reset();
   }
 
-  /** Answers that come later do not count any more; failures do, for they were asked for in time. */
+  /** Ends the measurement. Later successes are ignored. Later failures count, because their requests began in time. */
   end(now: number): void {
     this.until = now;
   }
 
-  /** How long answers were counted, until now at most. Milliseconds. */
+  /** The duration of the measurement so far, in milliseconds. */
   elapsedMs(now: number): number {
     return Math.max(0, Math.min(now, this.until) - this.from);
   }

@@ -1,6 +1,6 @@
 /**
- * `proa bench` for several transports and rates of loss: a cluster of its own for each pair, whose nodes speak through
- * relays in this process, while another one measures. One row each, in one table.
+ * Runs `proa bench` for each combination of transport and loss rate, and prints one row for each. Each run has its own
+ * cluster. This process relays the peer traffic, and a child process generates the load.
  */
 import type { Context } from "../../context.ts";
 import { runProa } from "../../process/own_program.ts";
@@ -16,19 +16,19 @@ import { BenchCluster } from "./cluster.ts";
 import { planOf, type BenchRequest } from "./plan.ts";
 import { grouped, timeText, type BenchJson } from "./report.ts";
 
-/** One line of the result: a contract, as JSON. */
+/** One row of the result. Its JSON form is stable. */
 export interface TransportRow extends BenchJson {
   readonly transport: TransportKind;
-  /** Of all packets between the nodes, each way; null where they did not pass through relays. */
+  /** The packet loss in each direction; null without relays. */
   readonly loss_percent: number | null;
   /** Terms that began while it was measured. */
   readonly elections: number;
 }
 
-/** How long the nodes may take to say their term. Milliseconds. */
+/** How many milliseconds the nodes may take to report their term. */
 const surveyMs = 2000;
 
-/** Throws USAGE before anything is started, and what went wrong in a row after the table. */
+/** Throws USAGE before starting anything. The error of a failed row is thrown after the table is printed. */
 export async function runTransports(request: BenchRequest, context: Context): Promise<void> {
   planOf(request);
   const end = new RunEnd(context);
@@ -86,7 +86,7 @@ async function runRow(
   }
 }
 
-/** Lets another process measure, so that the relays have this one for themselves. */
+/** Measures in a child process, so that the load does not slow the relays. */
 async function measureFrom(
   endpoints: readonly string[],
   request: BenchRequest,
@@ -99,7 +99,7 @@ async function measureFrom(
   return { report, failure: end.hasCome() ? null : failureOf(stderr) };
 }
 
-/** The options of a run against a cluster that is there. */
+/** The options for a run against an existing cluster. */
 export function optionsOf(request: BenchRequest): readonly string[] {
   const { op, consistency, inFlight, connections, callers, rate, valueSize, keyCount, duration, warmup, check } =
     request;
@@ -134,7 +134,7 @@ async function highestTerm(endpoints: readonly string[]): Promise<number> {
   return reports.reduce((term, report) => Math.max(term, report.term), 0);
 }
 
-/** The rows for people. */
+/** The rows as a table. */
 export function rowsText(op: BenchRequest["op"], rows: readonly TransportRow[]): string {
   const columns = [
     { title: "TRANSPORT" },

@@ -1,4 +1,4 @@
-/** Keys, leases and nodes of the running cluster, for completions: from whichever node answers first, or none. */
+/** Fetches keys, leases and nodes for completion from the node that responds first. */
 import { clientOf } from "../../client/client.ts";
 import { endpointsOf } from "../../client/endpoints.ts";
 import type { Context } from "../../context.ts";
@@ -16,13 +16,13 @@ import { connectionSettings, globalsInContext } from "../../client/contexts.ts";
 import { secureRequests } from "../../client/security.ts";
 import { signIn } from "../../client/sign_in.ts";
 
-/** How long a cluster may take that does not answer: it takes a few milliseconds, and nobody waits long after Tab. */
+/** The timeout for the cluster. A response takes a few milliseconds, and users do not wait long after Tab. */
 const answerMs = 150;
-/** More keys are not asked for, and not shown: their beginnings are, up to the next slash. */
+/** With more keys than this, completion offers their prefixes up to the next slash. */
 const askedMax = 500;
 const shownMax = 50;
 
-/** Asks the cluster that `context`, or else the line itself, names. */
+/** Queries the cluster that `context` or the typed line selects. */
 export function askCluster(context: Context): AskCluster {
   return async (what, begun, line) => {
     if (line.options.has("keyEncoding")) return nothing; // then keys are typed in another form
@@ -39,7 +39,7 @@ export function askCluster(context: Context): AskCluster {
       );
       return await Promise.any(answers);
     } catch (error) {
-      if (error instanceof ProaError || error instanceof AggregateError) return nothing; // it is not there, or not in time
+      if (error instanceof ProaError || error instanceof AggregateError) return nothing; // unreachable or too slow
       throw error;
     }
   };
@@ -97,6 +97,6 @@ function textOf(bytes: Uint8Array | null): string | null {
   try {
     return bytes === null ? null : new TextDecoder("utf-8", { fatal: true, ignoreBOM: true }).decode(bytes);
   } catch {
-    return null; // a key that is no text cannot be typed
+    return null; // a binary key cannot be typed
   }
 }

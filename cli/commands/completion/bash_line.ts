@@ -1,16 +1,16 @@
 /**
- * Lines of bash that are still being typed. Readline puts a completion in the place of only a part of the last word: of what
- * follows an open quote, or a character such as `:`. So a completion is written as the rest of a word that has begun.
+ * Parses incomplete bash lines. Readline replaces only the part of the last word after an open quote or a character
+ * such as `:`, so a completion must be written as the remainder of that word.
  */
 export interface BashLine {
   readonly words: readonly string[];
-  /** The last word as far as it is typed: what it says, and what of that stands before the part that is replaced. */
+  /** The last word so far: its unquoted text, and the prefix that readline does not replace. */
   readonly begun: string;
   readonly kept: string;
   readonly quote: Quote | null;
 }
 
-/** The quote that is open: `$'` knows escapes. */
+/** The open quote. Only `$'` supports escapes. */
 type Quote = "'" | '"' | "$'";
 
 /** Reads `line` up to the cursor; `replaced` is the part at its end that readline replaces. */
@@ -23,8 +23,8 @@ export function readBashLine(line: string, replaced: string): BashLine {
 }
 
 /**
- * What readline inserts for each of `texts`, which begin as the line does. All are quoted where one has to be: what they
- * have in common is inserted first. What cannot be written within the open quote is left out.
+ * What readline inserts for each of `texts`. If one needs quoting, all are quoted, because readline inserts their
+ * common prefix first. Texts that the open quote cannot hold are omitted.
  */
 export function bashCompletions(texts: readonly string[], { kept, quote }: BashLine): readonly string[] {
   const rests = texts.filter((text) => text.startsWith(kept)).map((text) => text.slice(kept.length));
@@ -52,9 +52,9 @@ function escaped(text: string, opening: string): string {
 }
 
 interface Split {
-  /** The last one is the one that is being typed; it may be empty. */
+  /** The last word is still being typed, and may be empty. */
   readonly words: readonly string[];
-  /** Where that begins. */
+  /** The offset of the last word. */
   readonly lastAt: number;
   readonly quote: Quote | null;
 }
@@ -86,7 +86,7 @@ function split(line: string): Split {
   return { words: [...words, word], lastAt, quote };
 }
 
-/** What a backslash makes of the text after it, and how much of that it takes. */
+/** The character that a backslash escape produces, and the length of the escape. */
 function unescaped(text: string, quote: Quote | null): [length: number, text: string] {
   const first = text.charAt(0);
   if (quote === '"' && !/["\\$`]/.test(first)) return [0, "\\"];

@@ -1,4 +1,4 @@
-/** `proa completion`: what makes Tab complete command lines of proa in a shell. */
+/** `proa completion`: Tab completion for shells. */
 import { command, required, rest } from "../../parser/command.ts";
 import { choice, text } from "../../parser/values.ts";
 

@@ -1,4 +1,4 @@
-/** Prints the script of a shell, or what the line that its user types can become, as that script reads it. */
+/** Prints a shell's completion script, or the completions of a line in the format that the script reads. */
 import type { Context } from "../../context.ts";
 import { out } from "../../output/output.ts";
 import { askCluster } from "./ask_cluster.ts";
@@ -13,8 +13,8 @@ export function printScript(shell: Shell): void {
 }
 
 /**
- * Prints how the last word is to be completed (a kind, then `part` or `whole`), and the words: to bash as lines that it
- * may insert as they are, to the others as texts, each with what there is to say about it, which they quote themselves.
+ * Prints a header (a kind, then `part` or `whole`) and the candidates. bash receives quoted lines that it can insert
+ * directly. The other shells receive texts with descriptions, and quote the texts themselves.
  */
 export async function complete(shell: Shell, line: readonly string[], context: Context): Promise<void> {
   const around = { table: context.commands, ask: askCluster(context) };
@@ -30,7 +30,7 @@ export async function complete(shell: Shell, line: readonly string[], context: C
     return;
   }
   const found = await suggest(line.slice(1, -1), line.at(-1) ?? "", around);
-  // A tab parts the two for fish, which would take one in the text for it.
+  // fish separates text and description with a tab, so the text must not contain one.
   const words = shell === "fish" ? found.words.filter(({ text }) => !text.includes("\t")) : found.words;
   const texts = words.flatMap(({ text, about }) => (shell === "fish" ? [`${text}\t${about}`] : [text, about]));
   out([headOf(found), ...texts].map((text) => `${text}\0`).join(""));

@@ -1,4 +1,4 @@
-/** The scripts that the shells load. Each asks `proa completion` for what to suggest, and never evaluates what it gets. */
+/** The scripts that the shells load. They get candidates from `proa completion`, and never evaluate them. */
 
 const bash = `# Completes proa in bash. Load it in ~/.bashrc: eval "$(proa completion bash)"
 _proa() {

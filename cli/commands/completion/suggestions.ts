@@ -1,4 +1,4 @@
-/** What the last word of a command line can become: words, or what a shell knows better, such as files. */
+/** Finds the completions of the last word of a command line. File names are left to the shell. */
 import type { CommandOutline } from "../../context.ts";
 import { kebabCase } from "../../parser/command.ts";
 import { shortForms } from "../../parser/command_line.ts";
@@ -7,23 +7,23 @@ import { optionsOf, readOption, readTypedLine, type Place, type TypedLine } from
 
 export interface Suggestion {
   readonly text: string;
-  /** A few words about it; empty where there is nothing to say. */
+  /** A short description, possibly empty. */
   readonly about: string;
 }
 
-/** What is in the cluster and can be suggested. */
+/** The kinds of cluster objects that can be completed. */
 export type Living = "keys" | "leases" | "nodes" | "spaces";
 
 type Kind = Living | Exclude<Suggested["kind"], "words">;
 
-/** Asks the cluster for what begins with `begun`. Without an answer in time there is nothing to suggest. */
+/** Queries the cluster for names that start with `begun`. Returns none on a timeout. */
 export type AskCluster = (what: Living, begun: string, line: TypedLine) => Promise<Suggested>;
 
 export interface Suggested {
-  /** What the shell is to complete by itself instead of words. */
+  /** What the shell should complete by itself. */
   readonly kind: "words" | "files" | "directories" | "programs";
   readonly words: readonly Suggestion[];
-  /** Whether more belongs to a word that is chosen, so that no blank follows it. */
+  /** Whether a candidate is only a prefix, so that no space follows it. */
   readonly isPart: boolean;
 }
 
@@ -96,7 +96,7 @@ async function valuesOf(place: Place, begun: string, line: TypedLine, ask: AskCl
   return { ...found, words: found.words.filter(({ text }) => text.startsWith(begun) && !isOption(text)) };
 }
 
-/** What the values of arguments and options are, by the names that help has for them. */
+/** The kind of value of each argument and option, by its placeholder in the help. */
 const kindOfTitle: Readonly<Record<string, Kind>> = {
   key: "keys",
   prefix: "keys",
@@ -110,7 +110,7 @@ const kindOfTitle: Readonly<Record<string, Kind>> = {
   groups: "nodes",
   ids: "nodes",
 };
-/** Where an id is one of a node; those of a new node are not known to the cluster. */
+/** The commands whose id argument names an existing node. */
 const groupsAboutNodes: ReadonlySet<string> = new Set(["cluster", "leader", "demo", "wait", "space"]);
 
 function kindOf({ name, title }: Place, path: readonly string[]): Kind | null {

@@ -1,10 +1,10 @@
-/** What a command line that is being typed says so far: which command, with which options, and what its last word is to be. */
+/** Parses an incomplete command line: its command, its options, and what its last word must be. */
 import type { ArgumentOutline, CommandOutline, OptionOutline } from "../../context.ts";
 import { kebabCase } from "../../parser/command.ts";
 import { fullPath } from "../../parser/command_line.ts";
 import { globalOptions } from "../../parser/global_options.ts";
 
-/** A place in a command line that a value belongs to. */
+/** An argument or option that takes a value. */
 export interface Place {
   /** The name of the argument or option, in the code. */
   readonly name: string;
@@ -16,13 +16,13 @@ export interface Place {
 export interface TypedLine {
   /** The words that name the command, as far as they are typed. */
   readonly path: readonly string[];
-  /** The command that they name; null for a group, and for what does not exist. */
+  /** The command that they name; null for a group or an unknown command. */
   readonly command: CommandOutline | null;
-  /** What the last word is the value of; null where it can be none. */
+  /** The argument or option that the last word can be a value of, or null. */
   readonly place: Place | null;
-  /** Whether the last word must be the value of {@link place}: an option waits for it. */
+  /** Whether the preceding option requires the last word as its value. */
   readonly isOptionValue: boolean;
-  /** Whether arguments were typed: then no further word names the command. */
+  /** Whether arguments were typed, after which no word can name a subcommand. */
   readonly hasArguments: boolean;
   /** Whether options may still come: no `--` was typed. */
   readonly takesOptions: boolean;
@@ -70,7 +70,7 @@ export function optionsOf(
   return { ...table.find((each) => isSame(each.path, path))?.options, ...globalOptions };
 }
 
-/** Takes `--name=value`, `--name`, `-n` or `-nvalue` apart; `option` is null where there is none of this name. */
+/** Splits `--name=value`, `--name`, `-n` or `-nvalue`. `option` is null for an unknown name. */
 export function readOption(
   word: string,
   known: Readonly<Record<string, OptionOutline>>,

@@ -1,4 +1,4 @@
-/** What the verbs of `proa config` do. */
+/** The subcommands of `proa config`. */
 import { configFileOf, readConfig } from "../../config/config_file.ts";
 import type { ConfigFile, LocatedMistake } from "../../config/config_file.ts";
 import { settingNames, settingOf } from "../../config/node_settings.ts";
@@ -10,7 +10,7 @@ import { kebabCase } from "../../parser/command.ts";
 import type { Context } from "../../context.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
 
-/** Prints what is wrong with the file at `path`. Throws USAGE when something is. */
+/** Prints the errors in the file at `path`. Throws USAGE if there are any. */
 export function checkConfig(path: string, { output }: Context): void {
   const reading = readConfig(path);
   const mistakes = reading.ok ? misfitsOf(reading.file) : reading.mistakes;
@@ -43,7 +43,7 @@ export function printConfig(
   );
 }
 
-/** Prints the JSON Schema; for people on many lines. */
+/** Prints the JSON Schema, indented unless JSON output is selected. */
 export function printSchema({ output }: Context): void {
   const schema = jsonSchema();
   output.result(schema, () => `${JSON.stringify(schema, null, 2)}\n`);
@@ -56,7 +56,7 @@ export function printExample({ output }: Context): void {
   output.result({ toml }, () => toml);
 }
 
-/** What does not fit between the settings of a file and the defaults. */
+/** Conflicts between the settings of a file and the defaults. */
 function misfitsOf(file: ConfigFile): readonly LocatedMistake[] {
   const misfit = misfitOf(valuesOf(sourcedSettings({ typed: {}, env: {}, file })));
   if (misfit === null) return [];
@@ -75,7 +75,7 @@ function goodNews(path: string, missing: readonly string[]): string {
   return `${path}: good; ${missing.join(", ")} must come from a flag or a variable\n`;
 }
 
-/** As compilers write it, so that editors find the place. */
+/** Uses the format of compilers, so that editors can jump to the line. */
 function mistakeLine(path: string, { line, key, message }: LocatedMistake): string {
   return `${path}:${line === null ? "" : `${String(line)}:`} ${key === "" ? "" : `${key}: `}${message}\n`;
 }

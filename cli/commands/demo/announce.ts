@@ -1,4 +1,4 @@
-/** What a demo says once it serves. */
+/** The banner of a demo that is ready. */
 import type { Context } from "../../context.ts";
 import { leaderOf, type LocalCluster } from "../../../src/local/cluster.ts";
 import { faultLine } from "../../../src/faults/fault_text.ts";
@@ -9,7 +9,7 @@ import { clientCommand, clusterJson, demoCommand, warnOfOthers } from "./cluster
 import { demoDashboard } from "../ui/address.ts";
 import type { Started } from "./start.ts";
 
-/** Says that the cluster serves: as JSON, or in at most eight lines what runs, where everything is and what to type. */
+/** Prints the nodes, addresses and suggested commands, as JSON or in at most eight lines. */
 export async function announce(cluster: LocalCluster, started: Started, context: Context): Promise<void> {
   const states = await cluster.states();
   const dashboard = await dashboardOf(cluster, started);
@@ -33,7 +33,7 @@ export async function announce(cluster: LocalCluster, started: Started, context:
   warnOfOthers(cluster, started.file, context);
 }
 
-/** At the first node. What is printed opens in a browser as it is. */
+/** The dashboard URL of the first node, ready to open in a browser. */
 async function dashboardOf(cluster: LocalCluster, { file }: Started): Promise<string> {
   const [first] = file.servers;
   return first === undefined ? "" : demoDashboard(cluster, formatHostPort(first.service));

@@ -1,4 +1,4 @@
-/** `proa demo up`: a cluster in the background, whose nodes go on when this process has ended. */
+/** `proa demo up`: starts a cluster whose nodes outlive this process. */
 import type { Context } from "../../context.ts";
 import { exitOfSignal, StopSignals } from "../../process/stop_signals.ts";
 import type { LocalCluster } from "../../../src/local/cluster.ts";
@@ -8,7 +8,7 @@ import { clusterIn, startError } from "./cluster.ts";
 import { lockedError, orStop, refuseOthers, startDeadline, startNodes } from "./start.ts";
 import type { StartOptions, StartOutcome, StartTerms } from "./start.ts";
 
-/** Returns once linearizable requests are served. A signal before that ends what it has started. */
+/** Returns once the cluster serves linearizable requests. An earlier signal stops the nodes that it started. */
 export async function startBackground({ dir, ...wishes }: StartOptions, context: Context): Promise<void> {
   const cluster = clusterIn(dir, context);
   const deadline = startDeadline(context);
@@ -25,7 +25,7 @@ export async function startBackground({ dir, ...wishes }: StartOptions, context:
   await announce(cluster, outcome, context);
 }
 
-/** The cluster runs in the foreground of another process: waits until it serves, as if we had started it. */
+/** Waits until a cluster that another process runs in the foreground is ready. */
 async function joinOwner(
   cluster: LocalCluster,
   { deadline, ...wishes }: StartTerms,

@@ -1,4 +1,4 @@
-/** Which cluster a `proa demo` command means, and what all of them say about it. */
+/** Selects the cluster of a `proa demo` command, and formats the output that these commands share. */
 import { resolve } from "node:path";
 import type { Context } from "../../context.ts";
 import { namedEndpoints } from "../../client/endpoints.ts";
@@ -23,12 +23,12 @@ export function clusterIn(dir: string | undefined, { env, runtime }: Context): L
   });
 }
 
-/** The command line of `proa demo` that means this cluster. */
+/** The `proa demo` command line that selects this cluster. */
 export function demoCommand({ layout }: LocalCluster, words: string, { env }: Context): string {
   return `proa demo ${words}${layout.directory === demoDirectory(env) ? "" : ` --dir ${quoteWord(layout.directory)}`}`;
 }
 
-/** `proa`, with what makes it talk to this cluster where it would talk to another. */
+/** `proa`, with the options that select this cluster if the default is another. */
 export function clientCommand(cluster: LocalCluster, { servers, secure }: ClusterFile, context: Context): string {
   const isOurs = cluster.layout.directory === demoDirectory(context.env) && !isElsewhere(servers, context);
   if (isOurs) return "proa";
@@ -70,7 +70,7 @@ function isElsewhere(servers: ClusterFile["servers"], context: Context): boolean
   );
 }
 
-/** What was last started in the cluster's directory. Throws UNREACHABLE when none of it runs. */
+/** The configuration of the cluster's last start. Throws UNREACHABLE if no node is running. */
 export function runningFile(cluster: LocalCluster, context: Context): ClusterFile {
   const file = cluster.file();
   if (file !== null && cluster.running().length > 0) return file;
@@ -83,26 +83,26 @@ export function notRunning(cluster: LocalCluster, context: Context): ProaError {
   });
 }
 
-/** The cluster as `--json` shows it: a contract. */
+/** The stable output of `--json`. */
 export interface ClusterJson {
   readonly running: boolean;
   readonly mode: ClusterMode;
-  /** What carries the messages between the nodes. */
+  /** The peer transport. */
   readonly transport: TransportKind;
-  /** Whether the nodes speak TLS. */
+  /** Whether the nodes use TLS. */
   readonly secure: boolean;
   readonly directory: string;
   /** ISO 8601. */
   readonly started_at: string;
   readonly leader: number | null;
-  /** Each direction of a link that is broken on purpose. */
+  /** The injected faults, per direction of a link. */
   readonly faults: readonly LinkFaultJson[];
   readonly nodes: readonly NodeJson[];
 }
 
 export interface NodeJson {
   readonly id: number;
-  /** `silent`: it runs and does not answer. */
+  /** `silent`: the process runs but does not respond. */
   readonly state: "running" | "silent" | "stopped";
   /** Whether it is silent because its process was paused. */
   readonly paused: boolean;
@@ -115,7 +115,7 @@ export interface NodeJson {
   readonly log: string;
 }
 
-/** Makes the JSON of what was seen. */
+/** Converts the nodes' states to JSON. */
 export function clusterJson(cluster: LocalCluster, file: ClusterFile, states: readonly NodeState[]): ClusterJson {
   return {
     running: states.some(({ process }) => process !== null),
@@ -141,7 +141,7 @@ export function clusterJson(cluster: LocalCluster, file: ClusterFile, states: re
   };
 }
 
-/** The cluster as people see it. */
+/** The cluster as a table. */
 export function clusterTable(cluster: LocalCluster, file: ClusterFile, states: readonly NodeState[]): string {
   const leader = leaderOf(states);
   const title = `DEMO ${cluster.layout.directory}   ${leader === null ? "no leader" : `leader ${String(leader)}`}   ${file.mode}   ${file.transport}${file.secure === true ? " with TLS" : ""}\n`;
@@ -167,7 +167,7 @@ export function clusterTable(cluster: LocalCluster, file: ClusterFile, states: r
   );
 }
 
-/** The error that says why a start failed. The end of the node's log goes to people on stderr, or into the JSON. */
+/** The error of a failed start. The tail of the node's log goes to stderr, or into the JSON error. */
 export function startError(cluster: LocalCluster, { id, reason, log }: StartFailure, { output }: Context): ProaError {
   for (const line of log) output.note(`n${String(id)} | ${line}`);
   return new ProaError("LOCAL_RESOURCE", `Cannot start node ${String(id)}: it ${reason}`, {

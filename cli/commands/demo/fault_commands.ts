@@ -1,4 +1,4 @@
-/** `proa demo pause` to `proa demo heal`: what can be broken in a demo, as commands. */
+/** The fault injection commands, from `proa demo pause` to `proa demo heal`. */
 import { command, flag, InvalidValueError, option, optional, required, rest } from "../../parser/command.ts";
 import { text } from "../../parser/values.ts";
 import { delayText, groupsText, linksText, nodeId, nodeOrLeader, shareText } from "./link_text.ts";
@@ -8,7 +8,7 @@ const dir = option("directory", text, "the directory for the demo's data and log
   defaultText: "~/.local/state/proa/demo",
 });
 const links = required(linksText, "a link such as 1-2, several such as 1-2,1-3, or all");
-/** Blanks around the / make several arguments of it. */
+/** Spaces around the / split the groups into several arguments. */
 const groups = {
   ...rest(text, "groups with / between them: 1/2,3"),
   read: (texts: readonly string[]) => {

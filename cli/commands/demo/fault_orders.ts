@@ -1,4 +1,4 @@
-/** Changes what is broken in a demo: writes it down for nodes that start later, and tells those that run. */
+/** Changes the faults of a demo: stores them for nodes that start later, and notifies the running nodes. */
 import type { Context } from "../../context.ts";
 import { demoCommand } from "./cluster.ts";
 import type { Demo } from "./named_nodes.ts";
@@ -12,12 +12,12 @@ import type { NodeFile } from "../../../src/local/node_file.ts";
 import { processIsPaused } from "../../../src/local/processes.ts";
 import { waitFor } from "../../../src/local/wait.ts";
 
-/** The status of a node that does what it was told. */
+/** The HTTP status of a node that has loaded the faults. */
 const ok = 200;
 
 /**
- * Puts what `change` makes of the present faults in their place, and returns it. A node that is paused or down learns it when
- * it goes on. Throws, and leaves all as it was, when a node takes no such orders.
+ * Replaces the faults with the result of `change`, and returns them. A paused or stopped node loads them when it
+ * continues. Throws and changes nothing if a node does not allow fault injection.
  */
 export async function changeFaults(
   demo: Demo,
@@ -43,13 +43,13 @@ export async function changeFaults(
   }
 }
 
-/** Makes all nodes that are awake read what is written. Returns one that takes no such orders; null when all do. */
+/** Makes all unpaused nodes reload the faults. Returns a node that does not allow fault injection, or null. */
 async function tellAll({ cluster }: Demo, secret: string, context: Context): Promise<NodeFile | null> {
   const awake = cluster.running().filter(({ pid }) => !processIsPaused(pid));
   const order = { secret, security: cluster.security };
   const answers = await Promise.all(awake.map(async (node) => ({ node, status: await tell(node, order, context) })));
   for (const { node, status } of answers) {
-    const isGone = cluster.process(node.id)?.pid !== node.pid; // the next one reads what is written
+    const isGone = cluster.process(node.id)?.pid !== node.pid; // its next process reads the file at startup
     if (status !== null || isGone || processIsPaused(node.pid)) continue;
     const restart = demoCommand(cluster, `restart ${String(node.id)}`, context);
     context.output.note(

@@ -1,4 +1,4 @@
-/** The verbs that break a demo and heal it: pause, resume, partition, delay, drop, heal. */
+/** The subcommands that inject and remove faults: pause, resume, partition, delay, drop, heal. */
 import type { Context } from "../../context.ts";
 import { clusterIn, demoCommand, notRunning, runningFile } from "./cluster.ts";
 import { changeFaults } from "./fault_orders.ts";
@@ -39,7 +39,7 @@ export async function resumeNodes(
   for (const id of ids) processOf(demo, id, "resume", context);
   const processes = pausedIn(demo).filter(({ id }) => nodes.length === 0 || ids.includes(id));
   await wake(processes, context);
-  await changeFaults(demo, (faults) => faults, context); // what was ordered while they stood still
+  await changeFaults(demo, (faults) => faults, context); // they missed the changes during their pause
   confirmProcesses("resumed", processes, context);
 }
 
@@ -98,7 +98,7 @@ export async function dropMessages(
   await troubleLinks(links, { drop: share }, context);
 }
 
-/** Works also when nothing runs, for the next start. */
+/** Also works while no node runs, and then affects the next start. */
 export async function heal(
   { links = "all", dir }: Place & { readonly links: LinkNames | undefined },
   context: Context,
@@ -141,7 +141,7 @@ async function troubleLinks(
   confirmFaults(await changeFaults(demo, (now) => withTrouble(now, directions, change), context), demo, context);
 }
 
-/** Both directions of the links that are named, or with `oneWay` the one in which they are. */
+/** Both directions of the given links, or only the given direction with `oneWay`. */
 async function directionsOf(
   { links, oneWay }: Pick<TroubledLinks, "links" | "oneWay">,
   demo: Demo,
@@ -164,7 +164,7 @@ async function directionsOf(
   return pairs.flatMap(([left, right]) => directionsBetween(left, right, oneWay)).filter(({ from, to }) => from !== to);
 }
 
-/** The nodes of each group; with a single group, those of no group are the other side. */
+/** The nodes of each group. With a single group, all other nodes form the second group. */
 async function sidesOf(
   groups: readonly (readonly NodeName[])[],
   demo: Demo,

@@ -10,10 +10,10 @@ import { ProaError } from "../../../src/lib/errors.ts";
 import type { LocalCluster } from "../../../src/local/cluster.ts";
 import { Owner } from "../../../src/local/owner.ts";
 
-/** Long enough for a command to release the lock that took it only to see whether it is held. Milliseconds. */
+/** Milliseconds to wait for the lock, which another command may hold briefly to test it. */
 const glanceMs = 300;
 
-/** Runs until it is told to end; then ends its nodes, and the process. */
+/** Runs until a signal or request arrives, then stops the nodes and exits. */
 export async function runForeground({ dir, ...wishes }: StartOptions, context: Context): Promise<never> {
   const cluster = clusterIn(dir, context);
   const lock = await cluster.lock(performance.now() + glanceMs);
@@ -34,7 +34,7 @@ export async function runForeground({ dir, ...wishes }: StartOptions, context: C
   process.exit(exit);
 }
 
-/** Supervises the nodes until they are to end; returns the exit status. */
+/** Supervises the nodes until shutdown. Returns the exit status. */
 async function live(
   cluster: LocalCluster,
   options: { readonly started: Started; readonly prompt: Prompt | null; readonly signalled: Promise<number> },

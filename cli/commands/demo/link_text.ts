@@ -1,4 +1,4 @@
-/** What people type to name nodes, groups of nodes, links and shares. Which nodes there are is checked later. */
+/** Parses nodes, groups, links and loss rates. Whether the nodes exist is checked later. */
 import { InvalidValueError, type Parse } from "../../parser/command.ts";
 import { integer } from "../../parser/values.ts";
 import { durationMs } from "../../../src/lib/duration.ts";
@@ -7,7 +7,7 @@ import { localNodesMax } from "../../../src/local/server_list.ts";
 /** A node id, or the word `leader`. */
 export type NodeName = number | "leader";
 
-/** Two sides, each node of one with a link to each node of the other; `all` is every link. */
+/** The links from each node of one side to each node of the other. `all` is every link. */
 export type LinkNames = "all" | readonly (readonly [readonly NodeName[], readonly NodeName[]])[];
 
 export const nodeId = integer(1, localNodesMax);
@@ -44,7 +44,7 @@ export const linksText: Parse<LinkNames> = (value) => {
   });
 };
 
-/** A share from 0 to 1, typed as `20%`, `20` or `0.2`. */
+/** A loss rate from 0 to 1, typed as `20%`, `20` or `0.2`. */
 export const shareText: Parse<number> = (value) => {
   const [, digits, sign] = /^(\d{1,3}(?:\.\d{1,6})?|\.\d{1,6})\s*(%?)$/.exec(value.trim()) ?? [];
   const number = Number(digits);

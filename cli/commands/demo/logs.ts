@@ -1,4 +1,4 @@
-/** `proa demo logs`: the end of the nodes' log files, and what comes after. */
+/** `proa demo logs`: prints and follows the tail of the nodes' log files. */
 import type { Context } from "../../context.ts";
 import { jsonLine, out } from "../../output/output.ts";
 import { clusterIn, demoCommand } from "./cluster.ts";
@@ -6,7 +6,7 @@ import { ProaError } from "../../../src/lib/errors.ts";
 import { LogFile } from "../../../src/local/log_file.ts";
 import { sleep } from "../../../src/lib/sleep.ts";
 
-/** How often followed files are looked at. Milliseconds. */
+/** The polling interval for followed files, in milliseconds. */
 const followMs = 100;
 
 interface NodeLog {

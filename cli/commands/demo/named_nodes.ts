@@ -1,4 +1,4 @@
-/** The nodes of a demo that a command names: found, or refused with what there is instead. */
+/** Resolves the node arguments of a demo command. Errors list the nodes that exist. */
 import type { Context } from "../../context.ts";
 import { demoCommand, clientCommand } from "./cluster.ts";
 import type { NodeName } from "./link_text.ts";
@@ -8,13 +8,13 @@ import type { ClusterFile } from "../../../src/local/cluster_file.ts";
 import type { NodeFile } from "../../../src/local/node_file.ts";
 import type { ServerAddress } from "../../../src/local/server_list.ts";
 
-/** A demo, and what was last started there. */
+/** A demo and the configuration of its last start. */
 export interface Demo {
   readonly cluster: LocalCluster;
   readonly file: ClusterFile;
 }
 
-/** The ids behind `names`, each once. Throws NOT_FOUND for a node that the demo does not have, NO_LEADER while none leads. */
+/** The distinct ids for `names`. Throws NOT_FOUND for an unknown node, and NO_LEADER if `leader` matches no node. */
 export async function idsOf(
   names: readonly NodeName[],
   { cluster, file }: Demo,

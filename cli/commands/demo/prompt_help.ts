@@ -1,4 +1,4 @@
-/** What `help` says at the prompt of a demo, in lines that fit the terminal. */
+/** The output of `help` at the demo's prompt, wrapped to the terminal. */
 import { pageText } from "../../parser/help_layout.ts";
 
 export function promptHelp(columns: number): string {

@@ -19,43 +19,43 @@ export interface StartOptions {
   readonly dir: string | undefined;
 }
 
-/** How a start ended. After a failure nothing runs that it started. */
+/** The outcome of a start. A failed start leaves none of its nodes running. */
 export type StartOutcome = Started | { readonly ok: false; readonly failure: StartFailure };
 
 export interface Started {
   readonly ok: true;
   readonly file: ClusterFile;
-  /** Whether all nodes ran before. */
+  /** Whether all nodes were already running. */
   readonly already: boolean;
   /** Whether the cluster began without data. */
   readonly fresh: boolean;
-  /** The port that made the nodes listen elsewhere than usual, or null. */
+  /** The busy port that forced the nodes off the default ports, or null. */
   readonly portTaken: number | null;
 }
 
 export interface StartTerms {
   readonly nodes: number | undefined;
   readonly transport: TransportKind | undefined;
-  /** Whether the nodes are to speak TLS; else they do as the last time. */
+  /** Whether to enable TLS. Otherwise the previous setting applies. */
   readonly secure: boolean;
   /** Where node 1 is to serve the etcd API. */
   readonly etcdPort: number | undefined;
   readonly deadline: number;
 }
 
-/** How long nodes may take until they serve, unless `--timeout` says otherwise. Milliseconds. */
+/** The default number of milliseconds that nodes may take to become ready. */
 const startMs = 30_000;
-/** Demos that start at the same moment and take ports from each other try again this many blocks apart, at most: in the same one they would meet again. */
+/** After a port conflict, a demo skips up to this many blocks at random, so that concurrent demos separate. */
 const blocksApart = 20;
-/** How long the nodes of an owner that was killed may take to notice it. Milliseconds. */
+/** How many milliseconds nodes may take to notice that their owner was killed. */
 const orphanMs = 5000;
 
-/** When a start that begins now must be over, on the clock of `performance.now()`. */
+/** The deadline of a start that begins now, on `performance.now()`. */
 export function startDeadline({ globals }: Context): number {
   return performance.now() + (globals.timeoutMs ?? startMs);
 }
 
-/** The outcome of a start; or, when a signal comes first, the end of this process and of what it has started. */
+/** The outcome of a start. If a signal comes first, stops the started nodes and exits. */
 export async function orStop(
   cluster: LocalCluster,
   starting: Promise<StartOutcome>,
@@ -65,14 +65,14 @@ export async function orStop(
   if (typeof first !== "number") return first;
   await cluster.stopChildren();
   const outcome = await starting; // a failed start removes its own data
-  await cluster.stopChildren(); // those that it started while the others ended
+  await cluster.stopChildren(); // nodes that were started while the others stopped
   if (outcome.ok && outcome.fresh) for (const { id } of outcome.file.servers) cluster.layout.removeData(id);
   process.exit(first);
 }
 
 /**
- * Starts what does not run, and waits until the cluster serves. The lock must be held. When that fails it ends what it
- * started, and deletes the data of a cluster that never served. Throws when it is not possible to begin.
+ * Starts the stopped nodes and waits until the cluster is ready. The caller must hold the lock. On failure, stops the
+ * nodes that it started, and deletes the data of a cluster that was never ready. Throws if it cannot begin.
  */
 export async function startNodes(
   cluster: LocalCluster,
@@ -93,13 +93,13 @@ export async function startNodes(
     if (failure === null) return { ok: true, file, already: false, fresh, portTaken };
     await cluster.stopAll();
     if (fresh) for (const { id } of servers) cluster.layout.removeData(id);
-    // Another program took a port after it was found free, perhaps only to look whether it is.
+    // Another program took a port after it was found free, perhaps only to probe it.
     const lostPort = failure.log.some((line) => line.includes(portInUse)) || (await firstBusyPort(servers)) !== null;
     if (!lostPort || performance.now() >= deadline) return { ok: false, failure };
   }
 }
 
-/** Clients of etcd look for one port, so it does not move with the others. */
+/** etcd clients expect a fixed port, so it does not move with the others. */
 async function refuseTakenPort(file: ClusterFile): Promise<void> {
   for (const port of etcdPorts(file)) {
     if (port <= portMax && (await portIsFree("127.0.0.1", port))) continue;
@@ -110,15 +110,15 @@ async function refuseTakenPort(file: ClusterFile): Promise<void> {
   }
 }
 
-/** What runs here already; null when nothing does. Waits for the nodes of an owner that was killed: they are leaving. */
+/** The running cluster, or null. First waits for the nodes of a killed owner to exit. */
 export async function fileOfRunning(cluster: LocalCluster): Promise<ClusterFile | null> {
   const file = cluster.file();
-  if (file?.mode === "foreground") cluster.wakeAll(); // one that is paused cannot notice it
+  if (file?.mode === "foreground") cluster.wakeAll(); // a paused node cannot notice that its owner is gone
   if (file?.mode === "foreground") await waitUntil(performance.now() + orphanMs, () => cluster.running().length === 0);
   return cluster.running().length === 0 ? null : file;
 }
 
-/** Another command is at it, and does not come to an end. */
+/** Another command has held the lock for too long. */
 export function lockedError(cluster: LocalCluster, context: Context): ProaError {
   const { directory } = cluster.layout;
   return new ProaError("LOCAL_RESOURCE", `Cannot change the cluster in ${directory}: another command is changing it`, {
@@ -126,7 +126,7 @@ export function lockedError(cluster: LocalCluster, context: Context): ProaError 
   });
 }
 
-/** Adds the nodes that do not run to those that do. */
+/** Starts the stopped nodes of a running cluster. */
 async function startMissing(
   cluster: LocalCluster,
   file: ClusterFile,
@@ -141,7 +141,7 @@ async function startMissing(
   return { ok: false, failure };
 }
 
-/** What runs is not changed by a start. */
+/** A start never reconfigures running nodes. */
 export function refuseOthers(
   cluster: LocalCluster,
   running: ClusterFile,

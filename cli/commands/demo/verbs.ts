@@ -1,4 +1,4 @@
-/** The short verbs of `proa demo`: status, env, kill, restart, down. */
+/** The short subcommands of `proa demo`: status, env, kill, restart, down. */
 import type { Context } from "../../context.ts";
 import {
   clientEnvironment,
@@ -48,7 +48,7 @@ export function showEnvironment({ shell, dir }: Place & { readonly shell: Shell 
 
 type Shell = keyof typeof assignment;
 
-/** How each shell sets a variable for the commands after it. The values need no quoting beyond these. */
+/** How each shell exports a variable. The values need no further quoting. */
 const assignment = {
   sh: (name: string, value: string) => `export ${name}='${value}'`,
   fish: (name: string, value: string) => `set -gx ${name} '${value}'`,
@@ -93,7 +93,7 @@ export async function stopCluster({ wipe, dir }: Place & { readonly wipe: boolea
   const cluster = clusterIn(dir, context);
   const { directory } = cluster.layout;
   if (cluster.file() === null) {
-    context.output.confirmation({ stopped: [], wiped: false }, `no demo in ${directory}`); // and nothing there is ours to delete
+    context.output.confirmation({ stopped: [], wiped: false }, `no demo in ${directory}`); // other files are not ours to delete
     return;
   }
   const stopped = cluster.running().map(({ id }) => id);
@@ -133,7 +133,7 @@ interface Target {
   readonly server: ServerAddress;
 }
 
-/** Asks the owner of the nodes to do it. */
+/** Delegates the operation to the process that owns the nodes. */
 async function requestRestart(cluster: LocalCluster, id: number, deadline: number): Promise<StartFailure | null> {
   const request = { kind: "restart", id } as const;
   postRequest(cluster.layout, request);

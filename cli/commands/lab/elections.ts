@@ -1,4 +1,4 @@
-/** Experiments about who leads: §5.2 of the paper. */
+/** Experiments about leader election: §5.2 of the paper. */
 import { electionStory, type Experiment, threeNodes } from "./experiment.ts";
 import { Disturbed } from "./lab.ts";
 import { Load } from "./load.ts";
@@ -101,7 +101,7 @@ const oldLeader: Experiment = {
   },
 };
 
-/** Election timeouts that a follower is cut off for: a minute has ten times as many, and shows nothing else. */
+/** The duration of the follower's partition, in election timeouts. A longer one shows nothing new. */
 const cutOffMs = 6000;
 
 const cutOffFollower: Experiment = {

@@ -1,4 +1,4 @@
-/** What an experiment is. */
+/** The definition of an experiment. */
 import type { EventKind } from "../../../src/events/mod.ts";
 import type { Lab } from "./lab.ts";
 
@@ -7,13 +7,13 @@ export interface Experiment {
   readonly name: string;
   /** What it shows, as a sentence without a full stop. */
   readonly title: string;
-  /** What a student should ask afterwards. */
+  /** A study question. */
   readonly question: string;
-  /** The events that tell the story. */
+  /** The kinds of events to print. */
   readonly shows: readonly EventKind[];
-  /** Brings the cluster to where it begins. */
+  /** Puts the cluster into the initial state of the experiment. */
   readonly prepare: (lab: Lab) => Promise<void>;
-  /** Returns what was found, as a sentence without a full stop. Throws a `FailedCheck` where that is not so. */
+  /** Returns the verdict, as a sentence without a full stop. Throws a `FailedCheck` if a check fails. */
   readonly run: (lab: Lab) => Promise<string>;
 }
 

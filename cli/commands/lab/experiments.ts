@@ -23,7 +23,7 @@ export const experiments: readonly Experiment[] = [
   restartAll,
 ];
 
-/** Those that are named, in the order in which they are; `all` stands for all. */
+/** The named experiments, in the given order. `all` selects every experiment. */
 export function experimentsNamed(names: readonly string[]): readonly Experiment[] {
   if (names.length === 0)
     throw usageError("lab run", "no experiment was given", "see proa lab ls, or run all: proa lab run all");

@@ -1,25 +1,25 @@
-/** What an experiment works with: a cluster, the events that its nodes tell, and a way to say what it does. */
+/** The environment of an experiment: a cluster, the events of its nodes, and the output of its steps. */
 import { ClusterEvents } from "../../client/cluster_events.ts";
 import type { Context } from "../../context.ts";
 import type { EventKind, FactsOf, NodeEvent, ReceivedEvent } from "../../../src/events/mod.ts";
 import { sleep } from "../../../src/lib/sleep.ts";
 import type { LabCluster } from "./lab_cluster.ts";
 
-/** How long an event may take where both cores are busy. Milliseconds. */
+/** How many milliseconds an event may take on a busy machine. */
 const patienceMs = 20_000;
 const lookMs = 30;
-/** Longer than events are gathered by their node, and held back for those of others. Milliseconds. */
+/** Exceeds the node's batching delay plus the timeline's reordering delay. Milliseconds. */
 const settleMs = 450;
 
-/** What was to happen did not, or what must not happen did. The message says so as a sentence without a full stop. */
+/** A check of an experiment failed. The message is a sentence without a full stop. */
 export class FailedCheck extends Error {}
 
-/** The machine was so busy that something else happened meanwhile: the experiment says nothing, and is repeated. */
+/** A busy machine caused unplanned events, so the experiment is inconclusive and is repeated. */
 export class Disturbed extends Error {}
 
-/** What the experiment tells whoever watches it. */
+/** Receives the output of an experiment. */
 export interface Audience {
-  /** The next thing that it does. Resolves when it may. */
+  /** Announces the next step. Resolves when the step may run. */
   step(text: string): Promise<void>;
   event(event: ReceivedEvent, time: number): void;
 }
@@ -53,15 +53,15 @@ export class Lab {
     this.events.stop();
   }
 
-  /** From now on events belong to an experiment that `audience` watches. */
+  /** Starts an experiment, whose events go to `audience`. */
   async begin(audience: Audience): Promise<void> {
-    await this.settle(); // what has come is passed on first
+    await this.settle(); // flush the events of the previous experiment
     this.seen = [];
     this.isSteady = false;
     this.audience = audience;
   }
 
-  /** From now on the experiment says something only while one leader leads on: waiting ends where another is elected. */
+  /** From now on, the election of another leader ends all waits and makes the experiment inconclusive. */
   expectOneLeader(): void {
     this.isSteady = true;
   }
@@ -73,7 +73,7 @@ export class Lab {
       throw new Disturbed("late heartbeats caused an unplanned election");
   }
 
-  /** Lets what has just happened be told. */
+  /** Waits for recent events to arrive. */
   async settle(): Promise<void> {
     await sleep(settleMs);
   }
@@ -92,7 +92,7 @@ export class Lab {
     }
   }
 
-  /** Says what comes next, and does it. */
+  /** Announces a step and runs it. */
   async step<T>(text: string, work: () => Promise<T>): Promise<T> {
     await this.audience?.step(text);
     return work();
@@ -103,7 +103,7 @@ export class Lab {
     return this.seen.flatMap(({ known }) => (known !== null && isOf(known, kind) && isWanted(known) ? [known] : []));
   }
 
-  /** The first of them, as soon as it is there; `what` says what did not happen otherwise. */
+  /** Waits for the first matching event. `what` is the failure message on a timeout. */
   async event<K extends EventKind>(
     kind: K,
     isWanted: (event: EventOf<K>) => boolean,
@@ -112,7 +112,7 @@ export class Lab {
     return this.until(() => this.all(kind, isWanted)[0] ?? null, what);
   }
 
-  /** What `look` finds, as soon as it finds something. */
+  /** Polls `look` until it returns a value. */
   async until<T>(look: () => T | null, what: string): Promise<T> {
     const deadline = performance.now() + patienceMs;
     for (;;) {

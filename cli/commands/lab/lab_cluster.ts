@@ -19,7 +19,7 @@ import { formatHostPort, type ServerAddress } from "../../../src/local/server_li
 import { waitFor } from "../../../src/local/wait.ts";
 import { systemClock } from "../../../src/runtime/system_clock.ts";
 
-/** How long nodes may take to start, stop and agree where both cores are busy. Milliseconds. */
+/** How many milliseconds nodes may take to start, stop or agree on a busy machine. */
 const patienceMs = 30_000;
 
 /** How long a client waits for a leader that cannot commit. Milliseconds. */
@@ -43,7 +43,7 @@ export class LabCluster {
     writeClusterFile(this.cluster.layout, file);
   }
 
-  /** Runs no node yet. Those of a cluster that `isKept` outlive this process. */
+  /** Starts no node yet. With `isKept`, the nodes outlive this process. */
   static async plan(context: Context, { isKept }: { readonly isKept: boolean }): Promise<LabCluster> {
     const host = "127.0.0.1";
     const ports = await freePorts(host, 6);
@@ -68,14 +68,14 @@ export class LabCluster {
     return this.file.servers.map(({ id, service }) => ({ id, service: formatHostPort(service) }));
   }
 
-  /** Heals all links, and sees to it that exactly these nodes run. */
+  /** Heals all links, and starts or stops nodes so that exactly these run. */
   async have(ids: readonly number[]): Promise<void> {
     await this.heal();
     await this.kill(this.ids.filter((id) => !ids.includes(id)));
     await this.start(ids);
   }
 
-  /** Starts those that do not run, and waits until they answer. */
+  /** Starts the given nodes if they are stopped, and waits until they respond. */
   async start(ids: readonly number[]): Promise<void> {
     const starting = ids.filter((id) => this.cluster.process(id) === null).map((id) => this.serverOf(id));
     for (const { id } of starting) {
@@ -92,7 +92,7 @@ export class LabCluster {
     });
   }
 
-  /** As a power cut would. */
+  /** Kills nodes with SIGKILL. */
   async kill(ids: readonly number[]): Promise<void> {
     const running = ids.flatMap((id) => this.cluster.process(id) ?? []);
     await this.cluster.kill(running, performance.now() + patienceMs);
@@ -117,7 +117,7 @@ export class LabCluster {
     await changeFaults({ cluster, file }, change, { ...this.context, deadline: performance.now() + patienceMs });
   }
 
-  /** The leader, once each of `ids` can serve. */
+  /** The leader, once each of `ids` is ready. */
   async leader(ids: readonly number[] = this.ids): Promise<number> {
     const found = await waitFor(performance.now() + patienceMs, async () => {
       const ready = await Promise.all(ids.map((id) => nodeIsReady(this.endpoint(id))));
@@ -134,13 +134,13 @@ export class LabCluster {
     return this.ids.filter((id) => this.cluster.process(id) === null);
   }
 
-  /** Hands leadership over to node `to`. */
+  /** Transfers leadership to node `to`. */
   async transfer(to: number): Promise<void> {
     const request = { method: "POST", path: "/v1/leader/transfer", body: JSON.stringify({ to }) } as const;
     await this.http(this.ids).write({ ...request, doing: `transfer leadership to node ${String(to)}` });
   }
 
-  /** What node `id` itself answers. */
+  /** Reads from node `id` alone. */
   async get(id: number, key: string): Promise<string> {
     const { value } = await getKey(this.http([id]), { key: utf8(key), consistency: "linearizable", revision: null });
     return new TextDecoder().decode(value);
@@ -173,13 +173,13 @@ export class LabCluster {
     throw new Error(`the lab has no node ${String(id)}`);
   }
 
-  /** Ends what this process has open, and leaves the nodes alone. */
+  /** Closes this process's connections, and leaves the nodes running. */
   leave(): void {
     this.openClient?.close();
     this.openClient = null;
   }
 
-  /** Ends the nodes and removes all that they wrote, also in the middle of a start. */
+  /** Stops the nodes and deletes their data, even during a start. */
   async remove(): Promise<void> {
     this.removed = true;
     this.leave();

@@ -4,7 +4,7 @@ import { sleep } from "../../../src/lib/sleep.ts";
 import { FailedCheck } from "./lab.ts";
 
 const clientsMax = 16;
-/** So that the story is not lost in entries. Milliseconds. */
+/** The pause between writes in milliseconds, so that per-entry events do not flood the output. */
 const pauseMs = 10;
 
 export class Load {
@@ -23,7 +23,7 @@ export class Load {
     while (this.acknowledged.length < enough) await Promise.race([sleep(pauseMs), ...this.writers]);
   }
 
-  /** Stops, and counts the acknowledged writes and those of them that are not there. Rejects where a write failed. */
+  /** Stops, and counts the acknowledged writes and the lost ones among them. Rejects if a write failed. */
   async end(): Promise<{ readonly acknowledged: number; readonly lost: number }> {
     this.stop();
     await Promise.all(this.writers);

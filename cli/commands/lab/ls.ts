@@ -1,4 +1,4 @@
-/** `proa lab ls`: what there is to run. */
+/** `proa lab ls`: lists the experiments. */
 import type { Context } from "../../context.ts";
 import { table } from "../../output/table.ts";
 import { jsonLine, out } from "../../output/output.ts";

@@ -1,4 +1,4 @@
-/** Experiments about what becomes of an entry: §5.3 and §5.4 of the paper. */
+/** Experiments about log replication: §5.3 and §5.4 of the paper. */
 import { electionStory, entryStory, type Experiment, threeNodes } from "./experiment.ts";
 import { Disturbed, type Lab } from "./lab.ts";
 import { ProaError } from "../../../src/lib/errors.ts";

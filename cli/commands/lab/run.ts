@@ -1,4 +1,4 @@
-/** Runs experiments of `proa lab` one after another on one cluster, and says what each has shown. */
+/** Runs experiments of `proa lab` in sequence on one cluster, and prints their verdicts. */
 import { createInterface } from "node:readline/promises";
 import { quoteWord } from "../../../src/lib/shell_quote.ts";
 import type { Context } from "../../context.ts";
@@ -18,7 +18,7 @@ export interface LabRequest {
   readonly keep: boolean;
 }
 
-/** How often an experiment is repeated that a busy machine has spoilt. */
+/** The limit of attempts for an experiment that a busy machine makes inconclusive. */
 const triesMax = 5;
 
 interface Report {
@@ -136,7 +136,7 @@ interface Outcome {
   readonly isDisturbed: boolean;
 }
 
-/** The exit statuses of what was too late, and may be done the next time. */
+/** The exit statuses of timeouts, after which a retry may succeed. */
 const mayPass: ReadonlySet<number> = new Set([exitOfCode.UNREACHABLE, exitOfCode.OUTCOME_UNKNOWN]);
 
 async function outcomeOf({ run }: Experiment, lab: Lab): Promise<Outcome> {
@@ -151,7 +151,7 @@ async function outcomeOf({ run }: Experiment, lab: Lab): Promise<Outcome> {
   }
 }
 
-/** Waits for Enter; goes on by itself where nobody can press it. */
+/** Waits for Enter. Continues immediately if there is no input. */
 async function enter(): Promise<void> {
   err("  press Enter ");
   const lines = createInterface({ input: process.stdin });

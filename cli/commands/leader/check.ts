@@ -1,6 +1,6 @@
 /**
- * What `proa leader show --check` does: tells whether the node on this machine leads, or the one that was named. A yes is
- * confirmed by a majority, so that at most one of two machines gets it at a time, even in a partition.
+ * `proa leader show --check`: tests whether the local or a given node is the leader. A majority confirms a positive
+ * result, so at most one machine gets it at a time, even in a partition.
  */
 import { clientOf } from "../../client/client.ts";
 import type { Context } from "../../context.ts";
@@ -11,7 +11,7 @@ import { endpointsHere } from "../../client/this_machine.ts";
 import type { NodeReport } from "../../../src/client/node_status.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
 
-/** Prints the leader where it is ours. Throws CHECK_FAILED where it is not, and UNREACHABLE where none of ours answers. */
+/** Prints the leader if it is the tested node. Throws CHECK_FAILED if not, and UNREACHABLE if that node is down. */
 export async function checkLeader(node: number | undefined, context: Context): Promise<void> {
   const client = clientOf(context);
   const { reports } = await survey(client, endpointsOf(context));
@@ -46,7 +46,7 @@ function servicesOf({ servers }: NodeReport): readonly string[] {
   return servers.map(({ service }) => service);
 }
 
-/** Whether a majority follows this node after it was asked: else it cannot answer such a read, or names another leader. */
+/** Confirms leadership with a linearizable read, which a deposed leader fails or attributes to another leader. */
 async function isConfirmed(endpoint: string, { node_id: id }: NodeReport, context: Context): Promise<boolean> {
   const client = clientOf(context, { endpoints: [endpoint], deadline: context.deadline });
   const request = { method: "GET", path: "/v1/kv?limit=1&keys_only=true", doing: "ask the leader" } as const;

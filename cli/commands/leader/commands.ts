@@ -1,4 +1,4 @@
-/** `proa leader`: shows the leader, and hands leadership over. */
+/** `proa leader`: shows the leader and transfers leadership. */
 import { command, flag, option } from "../../parser/command.ts";
 import { integer } from "../../parser/values.ts";
 

@@ -1,4 +1,4 @@
-/** What the verbs of `proa leader` do. */
+/** The subcommands of `proa leader`. */
 import { clientOf } from "../../client/client.ts";
 import type { Context } from "../../context.ts";
 import { endpointsOf } from "../../client/endpoints.ts";
@@ -44,7 +44,7 @@ export async function transfer(request: { readonly to: number | undefined }, con
     const isRefused = error instanceof ProaError && error.code === "TRANSFER_REFUSED";
     const present = isRefused ? knownLeader((await survey(clientOf(context), endpointsOf(context))).reports) : null;
     if (present === null || present.leader !== request.to) throw error;
-    const { leader, term } = present; // it is as it was to be
+    const { leader, term } = present; // the target is already the leader
     return { from: leader, to: leader, term_before: term, term, elapsed_ms: 0 };
   });
   const { from, to, term_before: before, term, elapsed_ms: elapsed } = done;
@@ -69,10 +69,10 @@ async function postTransfer(to: number | undefined, context: Context): Promise<R
   throw new ProaError("INTERNAL", `Cannot read the response of ${answer.endpoint}`, { applied: "yes" });
 }
 
-/** The pause between two looks, and with less time left than this nodes would have no time to answer another. Milliseconds. */
+/** The polling interval, and the minimum remaining time for another poll. Milliseconds. */
 const pauseMs = 100;
 
-/** Looks until a node knows a leader, for an election is over in a moment. Where no node answers there is nothing to wait for. */
+/** Polls until a node knows a leader, because elections are brief. Gives up at once if no node responds. */
 async function lookForLeader(context: Context): Promise<Survey & { readonly found: KnownLeader | null }> {
   const client = clientOf(context);
   for (let last: Survey | null = null; ;) {

@@ -1,4 +1,4 @@
-/** What `proa lease keepalive` does: renews a lease until it is told to end, or the lease is lost. */
+/** `proa lease keepalive`: renews a lease until the command is interrupted or the lease is lost. */
 import type { Context } from "../../context.ts";
 import { libraryClient } from "../../client/library.ts";
 import { jsonLine, out } from "../../output/output.ts";
@@ -43,7 +43,7 @@ function tell({ id, ttlMs }: GrantedLease, { output }: Context): void {
   else if (!output.quiet) out(`lease ${id} ttl=${durationText(ttlMs)}\n`);
 }
 
-/** Resolves with why the lease is lost, once it is. */
+/** Resolves with the reason once the lease is lost. */
 function lossOf({ lost }: KeptLease): Promise<Error> {
   return new Promise((resolve) => {
     const tell = (): void => {

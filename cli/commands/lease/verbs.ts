@@ -1,4 +1,4 @@
-/** What the verbs of `proa lease` do that ask once, and end. */
+/** The subcommands of `proa lease`, except `keepalive`. */
 import { clientOf } from "../../client/client.ts";
 import type { Context } from "../../context.ts";
 import { escapeBytes } from "../../output/escape.ts";
@@ -51,7 +51,7 @@ export async function ls({ limit }: { readonly limit: number | undefined }, cont
   if (next !== null) context.output.note(`there are ${count} leases`);
 }
 
-/** The most that a node puts into one answer. */
+/** The maximum page size of a node. */
 const pageMax = 10_000;
 
 const columns = [
@@ -94,7 +94,7 @@ export async function ttl(
   });
 }
 
-/** What is left, in seconds, for people. */
+/** The remaining time in seconds, as text. */
 function leftText(remainingMs: number): string {
   return `${(remainingMs / 1000).toFixed(1)}s`;
 }

@@ -1,4 +1,7 @@
-/** What `proa lock` does: the lock, then the program, and whichever of them ends first ends the other. */
+/**
+ * `proa lock`: runs a program under a lock. The lock is released when the program exits, and losing it stops the
+ * program.
+ */
 import { hostname } from "node:os";
 import type { Context } from "../../context.ts";
 import { usageError } from "../../parser/usage_error.ts";
@@ -77,7 +80,7 @@ async function supervise(
   if (lock.lost.aborted) onLost();
   else lock.lost.addEventListener("abort", onLost);
   const status = await child.ended;
-  lock.check(); // it may have ended because it may not run any more
+  lock.check(); // the program may have been stopped because the lock was lost
   await release(lock, context);
   return status;
 }
@@ -91,7 +94,7 @@ async function release(lock: Lock, context: Context): Promise<void> {
   }
 }
 
-/** Signals end the waiting; once a program runs, they are its own affair. */
+/** A signal ends the wait for the lock. Once the program runs, signals are forwarded to it. */
 class Signals {
   readonly stop = new AbortController();
   private signal: (typeof forwarded)[number] | null = null;

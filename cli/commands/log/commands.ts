@@ -1,4 +1,4 @@
-/** `proa log`: what lies in a data directory, without a node. */
+/** `proa log`: inspects the data directory of a stopped node. */
 import { command, option, required } from "../../parser/command.ts";
 import { integer, text } from "../../parser/values.ts";
 

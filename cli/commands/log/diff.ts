@@ -1,4 +1,4 @@
-/** What `proa log diff` does: finds where the logs of two nodes part, and which of them the cluster keeps. */
+/** `proa log diff`: finds where the logs of two nodes diverge, and which of them the cluster keeps. */
 import { tmpdir } from "node:os";
 import { resolve } from "node:path";
 import type { Context } from "../../context.ts";
@@ -16,28 +16,28 @@ interface Side {
   readonly nodeId: number | null;
   readonly first: Index;
   readonly last: Index;
-  /** Up to here everything is known to be committed: by a note, or because a snapshot has replaced it. */
+  /** The highest index that is known to be committed, from a stored commit index or a snapshot. */
   readonly committed: Index;
   readonly lastTerm: Term;
   readonly log: StoredLog;
   readonly group: GroupId;
 }
 
-/** Where both have an entry, and not the same. */
+/** The first index at which the logs have different entries. */
 interface Parting {
   readonly index: Index;
   readonly entries: readonly [InspectedEntry, InspectedEntry];
 }
 
 interface Verdict {
-  /** Which side is right; null where nothing on these disks tells. */
+  /** The correct side; null if these two logs cannot decide it. */
   readonly right: 0 | 1 | null;
   /** Whether it is known, and not only likely. */
   readonly certain: boolean;
   readonly reason: string;
 }
 
-/** Prints where two logs part. Throws CHECK_FAILED when they do. */
+/** Prints where two logs diverge. Throws CHECK_FAILED if they do. */
 export function diffLogs(directories: readonly [string, string], context: Context): void {
   const { runtime, globals } = context;
   const space = globals.space ?? defaultSpace;
@@ -120,7 +120,7 @@ function sideOf(directory: string, log: StoredLog, space: string): Side {
   };
 }
 
-/** The first place where the two are not the same; null where all that both have is. */
+/** The first divergence; null if all common entries are equal. */
 function partingOf(
   [left, right]: readonly [Side, Side],
   range: { readonly from: Index; readonly to: Index },
@@ -166,7 +166,7 @@ function verdictOnParting(sides: readonly [Side, Side], { index, entries }: Part
   return { right: newer, certain: false, reason };
 }
 
-/** Neither contradicts the other. */
+/** The verdict for logs that do not diverge. */
 function verdictOnEnds(
   sides: readonly [Side, Side],
   { from, to }: { readonly from: Index; readonly to: Index },
@@ -178,7 +178,7 @@ function verdictOnEnds(
   return { right: longer, certain: true, reason: `which has ${missing} more${gap}` };
 }
 
-/** The log that a voter prefers (§5.4.1); null where they are equal to it. */
+/** The more up-to-date log (§5.4.1); null if both end at the same index and term. */
 function newerOf([left, right]: readonly [Side, Side]): 0 | 1 | null {
   const difference = left.lastTerm - right.lastTerm || left.last - right.last;
   return difference === 0 ? null : difference > 0 ? 0 : 1;

@@ -1,4 +1,4 @@
-/** The commands of a log, as JSON and as a few words for people: what they do to which key or lease, and never a value. */
+/** Describes the commands of a log as JSON and as text. Shows keys and leases, but never values. */
 import { escapeBytes } from "../../output/escape.ts";
 import { jsonBytes } from "../../../src/client/keys/key_text.ts";
 import { durationText } from "../../../src/lib/duration.ts";

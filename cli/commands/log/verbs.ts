@@ -1,4 +1,4 @@
-/** What `proa log` prints. Reads whatever can be read. */
+/** `proa log show` and `proa log verify`. Both continue after corrupt entries. */
 import { tmpdir } from "node:os";
 import { resolve } from "node:path";
 import type { Context } from "../../context.ts";
@@ -38,7 +38,7 @@ export function showLog(request: ShowRequest, { runtime, output, globals }: Cont
   });
 }
 
-/** Prints what is wrong with a directory, or that nothing is. */
+/** Prints the problems of a data directory, if any. */
 export function verifyLog({ directory: typed }: { readonly directory: string }, { runtime, output }: Context): void {
   const directory = resolve(typed);
   const { groups, snapshots, problems } = checkDirectory({ runtime, directory, scratch: tmpdir() }, payloadProblem);
@@ -104,7 +104,7 @@ function contentOf(entry: Entry): Record<string, unknown> {
   }
 }
 
-/** What is wrong with what an entry carries, or null. */
+/** Why an entry's payload is invalid, or null. */
 function payloadProblem(entry: Entry): string | null {
   const { problem } = contentOf(entry);
   return typeof problem === "string" ? problem : null;
@@ -135,7 +135,7 @@ export function contentText(entry: Entry): string {
   return names.join(", ") + (more > 0 ? `, and ${more} more commands` : "");
 }
 
-/** Lines as wide as the greatest index needs, so that they can be printed before all are read. */
+/** Sizes the columns by the last index, so that lines can be printed before all entries are read. */
 function lineOf(last: Index, [index = "", term = "", kind = "", bytes = "", content = ""]: readonly string[]): string {
   const width = Math.max(5, String(last).length);
   return (

@@ -57,7 +57,7 @@ function rootSections(commands: readonly CommandOutline[]): readonly Section[] {
   ];
 }
 
-/** In short; docs/reference/cli.md says it at length. */
+/** A summary of the table in docs/reference/cli.md. */
 const exitStatus: readonly Row[] = [
   ["0", "done, or the condition is true"],
   ["1", "internal error"],
@@ -110,7 +110,7 @@ function rows(items: readonly Row[]): string {
   return items.map(([term, meaning]) => `.TP\n.B ${escape(term.trim())}\n${line(meaning)}`).join("\n");
 }
 
-/** Text that is no macro, whatever it begins with. */
+/** Escapes text so that it cannot be read as a macro. */
 function line(text: string): string {
   return text
     .split("\n")
@@ -122,7 +122,7 @@ function quoted(text: string): string {
   return `"${escape(text).replaceAll('"', "\\(dq")}"`;
 }
 
-/** Hyphens and quotes that can be copied into a shell, and no escapes but ours. */
+/** Escapes backslashes, and keeps hyphens and quotes in a form that can be pasted into a shell. */
 function escape(text: string): string {
   const signs: Readonly<Record<string, string>> = {
     "\\": "\\e",

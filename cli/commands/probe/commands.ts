@@ -1,4 +1,4 @@
-/** `proa probe`: one put after another, to see when the cluster serves. */
+/** `proa probe`: measures availability with periodic puts. */
 import { command, option, optionOr } from "../../parser/command.ts";
 import { duration, integer, text } from "../../parser/values.ts";
 

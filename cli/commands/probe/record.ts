@@ -1,4 +1,4 @@
-/** What a probe saw: how its puts ended, how long they took, and the windows without service. Knows no cluster and no clock. */
+/** Records the outcomes and latencies of a probe's puts, and the periods of downtime. Has no clock and does no I/O. */
 import { Histogram } from "../../../src/lib/histogram.ts";
 
 /** One put that has ended. Times are milliseconds since 1970. */
@@ -13,11 +13,11 @@ export interface ProbedPut {
   readonly reason: string | null;
 }
 
-/** A time without service: a contract of `--json`. */
+/** A period of downtime. Its JSON form is stable. */
 export interface ProbeWindow {
   /** ISO 8601. */
   readonly from: string;
-  /** Null: it had not ended when the probe did. */
+  /** Null if the downtime outlasted the probe. */
   readonly to: string | null;
   readonly ms: number;
   readonly not_applied: number;
@@ -26,7 +26,7 @@ export interface ProbeWindow {
   readonly reason: string | null;
 }
 
-/** What `--json` prints: a contract. Latencies are of the puts that were acknowledged. */
+/** The stable output of `--json`. Latencies cover only acknowledged puts. */
 export interface ProbeSummary {
   readonly puts: number;
   readonly ok: number;
@@ -94,20 +94,20 @@ function windowOf(open: OpenWindow, until: number, ended: boolean): ProbeWindow 
   };
 }
 
-/** One put, as people read it. */
+/** One put as a line of text. */
 export function putText({ number, sentAt, endedAt, outcome, revision, reason }: ProbedPut): string {
   const time = new Date(sentAt).toISOString().slice(11); // with its zone
   const end = outcome === "ok" ? `ok rev=${revision ?? 0}` : outcome.replace("_", " ");
   return `${time}  ${number}  ${end}  ${(endedAt - sentAt).toFixed(1)} ms${reason === null ? "" : `  ${reason}`}\n`;
 }
 
-/** One put as a line of JSON: a contract. */
+/** One put as a line of JSON, in a stable format. */
 export function putJson({ number, sentAt, endedAt, outcome, revision, reason }: ProbedPut): object {
   const at = new Date(sentAt).toISOString();
   return { put: number, at, outcome, revision, us: Math.round((endedAt - sentAt) * 1000), reason };
 }
 
-/** All of it, as people read it. */
+/** The summary as text. */
 export function summaryText({ puts, ok, not_applied, unknown, p50_us, p99_us, max_us, windows }: ProbeSummary): string {
   const ms = (micros: number): string => `${(micros / 1000).toFixed(1)} ms`;
   const counts = `${puts} puts: ${ok} ok, ${not_applied} not applied, ${unknown} unknown`;

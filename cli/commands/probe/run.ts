@@ -1,4 +1,4 @@
-/** Runs a probe: begins puts by the clock, whatever their outcome, and sums up at the end. */
+/** Runs a probe: starts puts on a schedule regardless of their outcomes, and prints a summary at the end. */
 import type { Context } from "../../context.ts";
 import { clientOf } from "../../client/client.ts";
 import { jsonLine, out } from "../../output/output.ts";
@@ -26,7 +26,7 @@ export async function runProbe(request: ProbeRequest, context: Context): Promise
   for (let number = 1; number <= countMax && !end.hasCome(); number++) {
     const next = performance.now() + request.interval;
     const put = await end.before(probeOnce({ ...request, key, number }, context));
-    if (put === null) break; // what becomes of it will not be known
+    if (put === null) break; // the probe ended before the outcome was known
     record.add(put);
     tell(put, context);
     if (number < countMax) await end.before(sleep(Math.max(0, next - performance.now())));
@@ -37,7 +37,7 @@ export async function runProbe(request: ProbeRequest, context: Context): Promise
   if (summary.ok === 0) throw nothingAcknowledged(summary.windows[0]?.reason ?? "timed out");
 }
 
-/** One put and its end. */
+/** Performs one put and returns its outcome. */
 async function probeOnce(
   { key, number, patience }: { readonly key: Uint8Array; readonly number: number; readonly patience: number },
   context: Context,
@@ -55,7 +55,7 @@ async function probeOnce(
   }
 }
 
-/** Milliseconds since 1970, which go on evenly whatever happens to the clock of the machine. */
+/** Milliseconds since 1970, on a monotonic clock. */
 function wallClock(): number {
   return performance.timeOrigin + performance.now();
 }

@@ -61,7 +61,7 @@ function seedRange(value: string): SeedRange {
   return range;
 }
 
-/** The names as they were typed: which of them there are is known where they are used, because loading that takes long. */
+/** The names as typed. They are validated later, because the list of faults is slow to load. */
 function faultList(value: string): readonly string[] {
   const names: Parse<readonly string[]> = list(",", text);
   return value === "none" ? [] : names(value);

@@ -1,17 +1,17 @@
-/** Shares the seeds of `proa sim` among processes of this very program, each of which runs one piece after another. */
+/** Distributes the seeds of `proa sim` in batches among child processes of this program. */
 import type { Context } from "../../context.ts";
 import { runProa } from "../../process/own_program.ts";
 import { optionsOf } from "./request.ts";
 import type { SeedRange, SimPart, SimSetting, SimSummary } from "./request.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
 
-/** Seeds that one process runs before it tells what came of them. The first two hundred take twice the time: nothing is compiled yet. */
+/** The seeds per batch. A process runs its first two hundred seeds at half speed, until the JIT has warmed up. */
 const pieceSeedsMin = 200;
 const pieceSeedsMax = 1000;
-/** Pieces of each process, if there are seeds enough: the last ones to end should not keep others waiting for long. */
+/** The batches per process if there are enough seeds, so that the last batch does not delay the end for long. */
 const piecesEach = 8;
 
-/** Runs the seeds of `range`; parts come in the order in which they are done. */
+/** Runs the seeds of `range`, and yields results in the order of completion. */
 export async function* runInProcesses(range: SeedRange, setting: SimSetting, context: Context): AsyncIterable<SimPart> {
   let next = range.first;
   const fairShare = Math.ceil((range.last - range.first + 1) / (setting.request.jobs * piecesEach));

@@ -1,4 +1,4 @@
-/** What `proa sim` is asked for, and what it answers: here and in the processes that share the work. */
+/** The request and result types of `proa sim`, shared with its child processes. */
 import type { RunEnd } from "../../process/run_end.ts";
 import type { PlanOverrides } from "../../../src/sim/mod.ts";
 
@@ -43,18 +43,18 @@ export interface SimFailure {
   readonly replay: string;
 }
 
-/** What is the same for all runs of a command. */
+/** The settings that all runs of a command share. */
 export interface SimSetting {
   readonly request: SimRequest;
   readonly overrides: PlanOverrides;
-  /** No further run begins once it has come. */
+  /** No new run starts after this deadline. */
   readonly end: RunEnd;
 }
 
-/** Some runs that are over. */
+/** The results of a batch of runs. */
 export type SimPart = Omit<SimSummary, "wall_s" | "smaller">;
 
-/** The options that stand for `overrides`. */
+/** The command-line options that reproduce `overrides`. */
 export function optionsOf({ nodes, clients, faultsMs, faults, powerCutAtWrite }: PlanOverrides): readonly string[] {
   return [
     ...(nodes === undefined ? [] : ["--nodes", String(nodes)]),

@@ -1,4 +1,4 @@
-/** What `proa sim` does: runs seeds here or in processes of their own, and tells what failed and how to repeat it. */
+/** `proa sim`: runs seeds in this process or in children, and reports failures with the command that repeats them. */
 import type { Context } from "../../context.ts";
 import { out, type OutputMode } from "../../output/output.ts";
 import { usageError } from "../../parser/usage_error.ts";
@@ -54,7 +54,7 @@ export async function simulate(request: SimRequest, context: Context): Promise<v
   if (summary.failures.length > 0) throw failed(summary);
 }
 
-/** A run that fails, and what was fixed for it. */
+/** A failing seed with its overrides. */
 interface Example {
   readonly seed: number;
   readonly overrides: PlanOverrides;
@@ -70,7 +70,7 @@ async function* runHere(range: SeedRange, { request, overrides, end }: SimSettin
       events: result.events,
     };
     if (request.first && result.failure !== null) return;
-    await new Promise((resolve) => setImmediate(resolve)); // a run hears no signal
+    await new Promise((resolve) => setImmediate(resolve)); // runs are synchronous, so let signal handlers run
   }
 }
 

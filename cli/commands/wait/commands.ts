@@ -1,4 +1,4 @@
-/** `proa wait`: for scripts that go on when something is true. */
+/** `proa wait`: blocks a script until a cluster condition holds. */
 import { command, required } from "../../parser/command.ts";
 import { idList } from "../../parser/values.ts";
 

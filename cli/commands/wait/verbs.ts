@@ -1,4 +1,4 @@
-/** What the verbs of `proa wait` do: look, pause, look again. */
+/** The subcommands of `proa wait`, which poll the cluster. */
 import { clientOf } from "../../client/client.ts";
 import { isAgreed, leaderOf, roleLines, silentLines } from "../../client/cluster_view.ts";
 import type { Context } from "../../context.ts";
@@ -50,24 +50,24 @@ export async function waitForMembers(ids: readonly number[], context: Context): 
   context.output.confirmation(found, `voters ${found.voters.join(",")}`);
 }
 
-/** How long one node may take to say whether it is ready, in milliseconds. */
+/** The timeout of one readiness check, in milliseconds. */
 const patienceMs = 1000;
-/** The pauses between looks, in milliseconds: short at first, because most waits are short. */
+/** The polling intervals in milliseconds. They start short, because most waits are short. */
 const pauseMs = { first: 20, longest: 250 };
 
-/** With less time left than this another look would only see nodes that had no time to answer. Milliseconds. */
+/** The minimum remaining time for another poll, in milliseconds. With less, the nodes could not respond. */
 const lookMsMin = 40;
 
 type Look<T> = { readonly done: T } | { readonly seen: readonly string[] };
 
-/** Looks until it is done. Throws WAIT_TIMEOUT at the deadline, with what was seen last. */
+/** Polls until the condition holds. Throws WAIT_TIMEOUT at the deadline, with the last observed state. */
 async function poll<T>(context: Context, awaited: string, look: () => Promise<Look<T>>): Promise<T> {
   let seen: readonly string[] = [];
   for (let pause = pauseMs.first; ; pause = Math.min(2 * pause, pauseMs.longest)) {
     const result = await look();
     if ("done" in result) return result.done;
     const remainingMs = context.deadline - performance.now();
-    if (remainingMs > 0 || seen.length === 0) ({ seen } = result); // else the nodes were cut short
+    if (remainingMs > 0 || seen.length === 0) ({ seen } = result); // ignore a poll that the deadline cut short
     if (remainingMs < lookMsMin) {
       throw new ProaError("WAIT_TIMEOUT", `Timed out waiting for ${awaited}`, {
         hint: "see proa cluster status, or wait longer with --timeout 1m",
