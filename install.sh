@@ -280,7 +280,7 @@ obtain() {
   esac
   sha256 "$obtained"
   if [ -z "$actual" ] || [ "$actual" != "$sum" ]; then
-    fail "Cannot trust $base/$file: its SHA-256 is $actual, SHA256SUMS says $sum" "fetch it again; nothing was changed"
+    fail "Checksum mismatch for $base/$file: its SHA-256 is $actual, but SHA256SUMS lists $sum" "fetch it again; nothing was changed"
   fi
 }
 

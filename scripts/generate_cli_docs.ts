@@ -57,7 +57,7 @@ const exitCodes = `## Exit status
 | 5 | key or object not found | normal branch |
 | 6 | precondition failed (\`--if-absent\`, \`--if-rev\`); JSON has the current revision, or 0 if the key does not exist | normal branch |
 | 7 | a check failed (\`cluster status --check\`) | alerts |
-| 8 | not authorised | fixes credentials |
+| 8 | authentication failed or permission denied | fixes credentials |
 | 9 | local resource: port busy, data directory locked or foreign, disk full, corrupt log | calls the operator |
 | 124 | \`--timeout\` expired in a waiting or long-running command | |
 | 130, 143 | ended by SIGINT, SIGTERM | |`;

@@ -59,7 +59,7 @@ switch (verb) {
     handOver(bun, [...tests, parallel(2), ...(rest.length > 0 ? rest : ["test/long"])], testEnvironment);
     break;
   default:
-    fail(`Cannot run ${verb ?? "nothing"}: the verbs are install, page, start, test and test:long`);
+    fail(`Cannot run ${verb ?? "nothing"}: the commands are install, page, start, test and test:long`);
 }
 
 /** Builds the web page and then the executable, each only if it is out of date. */

@@ -11,9 +11,9 @@ import type { Part, Row } from "./help_layout.ts";
 export const groupSummaries: Readonly<Record<string, string>> = {
   kv: "Read and write keys",
   context: "Save and switch connection settings",
-  lease: "Give keys a time to live",
+  lease: "Manage leases, which give keys a time to live",
   leader: "Show the leader or transfer leadership",
-  cluster: "Show and change the cluster as a whole",
+  cluster: "Inspect the cluster, and change its members and settings",
   space: "Manage spaces: independent namespaces in one cluster",
   wait: "Wait for a cluster condition",
   node: "Run a node of a cluster",
@@ -61,7 +61,7 @@ function rootPage(table: readonly Command[]): readonly Part[] {
     return [word, groupSummaries[word] ?? alone?.summary ?? ""];
   });
   return [
-    "proa: a replicated key-value store on Raft, and the tools around it",
+    "proa: a distributed key-value store, replicated with Raft",
     { title: "Usage", rows: [["proa <command> [arguments] [options]", ""]] },
     { title: "Commands", rows },
     `Short forms: proa ${shortForms.join("|")} is proa kv ${shortForms.join("|")}`,
@@ -73,9 +73,9 @@ function rootPage(table: readonly Command[]): readonly Part[] {
 function groupPage(path: readonly string[], commands: readonly Command[]): readonly Part[] {
   return [
     groupSummaries[path[0] ?? ""] ?? "",
-    { title: "Usage", rows: [[`proa ${path.join(" ")} <verb> [arguments] [options]`, ""]] },
-    { title: "Verbs", rows: verbRows(commands) },
-    `Help for a subcommand: proa help ${path.join(" ")} <verb>. Global options: proa help`,
+    { title: "Usage", rows: [[`proa ${path.join(" ")} <subcommand> [arguments] [options]`, ""]] },
+    { title: "Subcommands", rows: verbRows(commands) },
+    `Help for a subcommand: proa help ${path.join(" ")} <subcommand>. Global options: proa help`,
   ];
 }
 
@@ -87,7 +87,7 @@ function verbPage(command: Command, below: readonly Command[]): readonly Part[] 
     { title: "Usage", rows: [[usageLine(command), ""]] },
     { title: "Arguments", rows: argumentRows(command) },
     { title: "Options", rows: optionRows(command.options) },
-    { title: "Verbs", rows: verbRows(below) },
+    { title: "Subcommands", rows: verbRows(below) },
     { title: "Examples", rows: examples, areLines: true },
     "Global options: proa help",
   ];

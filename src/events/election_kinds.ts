@@ -93,7 +93,7 @@ export const electionKinds = {
       lastIndex,
       lastTerm,
       preVotes: integers("the nodes that granted pre-votes, including itself; empty in a leadership transfer"),
-      transferFrom: integerOrNone("the leader that told it to take over"),
+      transferFrom: integerOrNone("the leader that transferred leadership to it"),
     },
     text: ({ silentMs, transferFrom, ...log }, { term }) => {
       const why =
@@ -131,7 +131,7 @@ export const electionKinds = {
       role: choice("its previous role", ["leader", "candidate", "preCandidate"]),
       reason: choice("why it stepped down", stepDownReasons),
       from: integerOrNone("the node whose message made it step down"),
-      refusedBy: integers("the nodes that refused to vote for it; none where that is not the reason"),
+      refusedBy: integers("the nodes that refused to vote for it; empty for other reasons"),
       forTerm: integer("the term in which it was leader or candidate"),
     },
     text: ({ role, reason, from, refusedBy, forTerm }, { term }) => {

@@ -16,7 +16,7 @@ export const logKinds = {
   }),
   "entries-sent": kind({
     about: "a leader sends entries to a node",
-    facts: { to: integer("the node that gets them"), ...range },
+    facts: { to: integer("the receiving node"), ...range },
     text: ({ to, entryTerm, ...range }) =>
       `sends ${entriesText(range)} (term ${String(entryTerm)}) to node ${String(to)}`,
     isFlow: true,
@@ -28,10 +28,10 @@ export const logKinds = {
     isFlow: true,
   }),
   "append-refused": kind({
-    about: "a follower rejects entries because it lacks the preceding entry",
+    about: "a follower rejects entries because its log does not contain the preceding entry",
     facts: {
       leader: integer("the leader that sent them"),
-      previousIndex: integer("the entry that it lacks"),
+      previousIndex: integer("the index of the missing entry"),
       previousTerm: integer("the term of that entry in the log of the leader"),
       lastIndex: integer("the last entry that it has"),
     },
@@ -47,13 +47,13 @@ export const logKinds = {
     },
   }),
   "follower-behind": kind({
-    about: "a leader learns that a follower lacks entries, and goes back to where their logs agree",
+    about: "a leader learns that a follower is missing entries, and retries from an earlier index",
     facts: { peer: integer("the follower"), next: integer("the entry that it tries next") },
-    text: ({ peer, next }) => `learns that node ${String(peer)} lacks entries: tries again from ${String(next)}`,
+    text: ({ peer, next }) => `learns that node ${String(peer)} is missing entries: retries from ${String(next)}`,
   }),
   "tail-cut": kind({
     about: "a follower drops entries that were never committed and conflict with those of the leader",
-    facts: { leader: integer("the leader whose entries take their place"), ...range },
+    facts: { leader: integer("the leader whose entries replace them"), ...range },
     text: ({ leader, entryTerm, ...range }) =>
       `truncates its uncommitted ${entriesText(range)} (term ${String(entryTerm)}) after a conflict with ` +
       `leader ${String(leader)}`,
@@ -95,7 +95,7 @@ export const logKinds = {
     facts: {
       index: integer("the last entry that the snapshot covers"),
       bytes: integer("its size"),
-      firstIndex: integer("where the log begins now"),
+      firstIndex: integer("the first index of the log after compaction"),
     },
     text: ({ index, bytes, firstIndex }) =>
       `takes a snapshot up to entry ${String(index)} (${bytesText(bytes)}): its log begins at ${String(firstIndex)}`,
@@ -103,7 +103,7 @@ export const logKinds = {
   "snapshot-sent": kind({
     about: "a leader starts sending a snapshot because the entries that a node needs are compacted",
     facts: {
-      to: integer("the node that gets it"),
+      to: integer("the receiving node"),
       index: integer("the last entry that the snapshot covers"),
       bytes: integer("its size"),
     },

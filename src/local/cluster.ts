@@ -334,6 +334,6 @@ function unusable(directory: string, cause: unknown): ProaError {
 function cannotEnd(processes: readonly { readonly pid: number }[]): ProaError {
   const pids = processes.map(({ pid }) => pid).join(", ");
   return new ProaError("LOCAL_RESOURCE", `Cannot stop process ${pids}: it is still running after SIGKILL`, {
-    hint: "its disk may hang; look at it with `ps -o pid,stat,wchan,args -p PID`",
+    hint: "it may be blocked on disk I/O; check with `ps -o pid,stat,wchan,args -p PID`",
   });
 }

@@ -51,7 +51,7 @@ export function readFaults(directory: string): readonly LinkFault[] {
   const path = join(directory, "links.json");
   const { links } = readJsonObject(path) ?? { links: [] };
   if (Array.isArray(links) && links.every(isLinkFault)) return links.map(fromJson);
-  throw new ProaError("LOCAL_RESOURCE", `Cannot read the fault rules: ${path} is damaged`, {
+  throw new ProaError("LOCAL_RESOURCE", `Cannot read the fault rules: ${path} is corrupt`, {
     hint: "delete the file, then inject the faults again",
   });
 }

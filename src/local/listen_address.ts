@@ -24,7 +24,7 @@ export function parseListenAddress(text: string): ListenAddress {
     /^(?:([0-9A-Fa-f]*:[0-9A-Fa-f:.]*:[0-9A-Fa-f.]*))$/.exec(authority); // an IPv6 address alone needs no brackets
   const fail = (reason: string): ProaError =>
     new ProaError("USAGE", `Cannot listen on ${JSON.stringify(text)}: ${reason}`, {
-      hint: "write an address of this machine, with a port or without: 0.0.0.0, 10.0.0.1:4001, [::]:4001",
+      hint: "specify an address of this machine, with an optional port: 0.0.0.0, 10.0.0.1:4001, [::]:4001",
     });
   if (match === null || authority === "") throw fail("it is not an address");
   const [, bracketed, named = "", portText] = match;

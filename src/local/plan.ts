@@ -52,7 +52,7 @@ function nodesOfData(layout: Layout, withData: readonly number[]): number {
     if (withData.includes(id)) continue;
     throw new ProaError(
       "LOCAL_RESOURCE",
-      `Cannot continue the cluster in ${layout.directory}: node ${id} has lost its data`,
+      `Cannot resume the cluster in ${layout.directory}: node ${id} has lost its data`,
       {
         hint: `\`proa demo down --wipe --dir ${quoteWord(layout.directory)}\` deletes the cluster, so that a new one can start`,
       },

@@ -107,13 +107,13 @@ test(
       write(b, { terms: [1, 1, 2, 2] });
       const { stdout, stderr } = await proa(["log", "diff", a, b]);
       expect(stdout.replaceAll(`${root}/`, "").split("\n")).toEqual([
-        "a: node 1, entries 1 to 3, the last of term 3, committed to 3 at least",
-        "b: node 1, entries 1 to 4, the last of term 2, committed to 0 at least",
+        "a: node 1, entries 1 to 3, last term 3, committed to at least 3",
+        "b: node 1, entries 1 to 4, last term 2, committed to at least 0",
         "same from 1 to 2",
-        "part at 3:",
+        "diverge at 3:",
         "  a: term 3, commands put k3 (1 B)",
         "  b: term 2, commands put k3 (1 B)",
-        "right: a, whose entry is committed",
+        "correct: a, whose entry is committed",
         "",
       ]);
       expect(stderr).toContain("node 1 drops its entries from 3 on when the leader sends replacements");
@@ -131,7 +131,7 @@ test(
       write(c, { terms: [1], clusterId: "f".repeat(32) });
       runSql(b, "UPDATE entries SET term = 2 WHERE idx = 2");
       const [damaged, strange] = await Promise.all([proa(["log", "diff", a, b]), proa(["log", "diff", a, c])]);
-      expect(damaged.stdout).toContain(`right: ${a}, because the other node's entry is damaged`);
+      expect(damaged.stdout).toContain(`correct: ${a}, because the other node's entry is corrupt`);
       expect([damaged.status, strange.status]).toEqual([7, 9]);
       expect(strange.stderr).toContain("they belong to different clusters");
     }),

@@ -84,20 +84,20 @@ test(
 );
 
 test(
-  "log show goes on behind damage, and log verify names it with exit 7",
+  "log show continues after a corrupt entry, and log verify reports it with exit 7",
   () =>
     inTempDirectory(async (root) => {
       const directory = written(root);
       const whole = await proa(["log", "verify", directory]);
       expect([whole.status, whole.stdout, whole.stderr]).toEqual([
         0,
-        "group 0: 3 entries whole, 1..3, 56 bytes, term 4\n",
+        "group 0: 3 valid entries, 1..3, 56 bytes, term 4\n",
         "ok\n",
       ]);
       runSql(directory, "UPDATE entries SET term = 2 WHERE idx = 2");
       const shown = await proa(["log", "show", directory]);
       expect(shown.status).toBe(0);
-      expect(shown.stdout).toMatch(/2 +damaged +checksum mismatch\n +3 +3 +commands/);
+      expect(shown.stdout).toMatch(/2 +corrupt +checksum mismatch\n +3 +3 +commands/);
       const verified = await proa(["log", "verify", directory, "--json"]);
       expect(verified.status).toBe(7);
       expect(jsonObject(verified.stdout)).toMatchObject({

@@ -50,7 +50,7 @@ test("a put that is slower than the interval is a window of its own; one that ne
     [900, true, "reason 2"],
   ]);
   expect(summaryText(summary)).toContain(
-    "without service for 900 ms from 1970-01-01T00:00:02.000Z on (1 failed: reason 2)",
+    "unavailable for 900 ms from 1970-01-01T00:00:02.000Z to the end (1 failed: reason 2)",
   );
 });
 

@@ -96,7 +96,7 @@ test("in the foreground: other terminals use it, kill and restart its nodes, and
     const { status, stdout, stderr } = await foreground.ended;
     expect(status).toBe(0);
     expect(stdout.split("\n").length - 1).toBeLessThanOrEqual(8);
-    expect(stderr).toBe("node 2 has ended\nnode 2 is back\n");
+    expect(stderr).toBe("node 2 has exited\nnode 2 has restarted\n");
     expect(pids.filter(processRuns)).toEqual([]);
   });
 }, 60_000);
@@ -215,8 +215,8 @@ test.skipIf(missing(["script"]) !== null)(
       expect(await terminal.type("", "proa> ")).toContain("demo: 3 nodes");
       await terminal.type("kv put a 'two words'\r", "ok rev=2", "proa> ");
       await terminal.type("kv get a\rproa kv get a\r", "two words\r\ntwo words", "proa> "); // as if it were pasted
-      expect(await terminal.type("kill leader\r", "killed node", "has ended", "proa> ")).toMatch(/^kill leader\r/);
-      await terminal.type("restart 1 2 3\r", "restarted node 3", "node 3 is back", "proa> ");
+      expect(await terminal.type("kill leader\r", "killed node", "has exited", "proa> ")).toMatch(/^kill leader\r/);
+      await terminal.type("restart 1 2 3\r", "restarted node 3", "node 3 has restarted", "proa> ");
       await terminal.type("demo status\r", "foreground", "STATE", "proa> ");
       await terminal.type("partition 1/2,3\r", "heal with: proa demo heal", "proa> ");
       await terminal.type("heal\r", "healed 1 ↔ 2 cut", "proa> ");

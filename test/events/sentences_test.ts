@@ -20,7 +20,7 @@ const sentences: Readonly<Record<string, string>> = {
   "entries-sent": "sends entries 42–45 (term 5) to node 3",
   "entries-stored": "has entry 42 (term 5) on disk",
   "append-refused": "rejects entries from leader 1 after entry 60 (term 5): its log ends at 41",
-  "follower-behind": "learns that node 3 lacks entries: tries again from 42",
+  "follower-behind": "learns that node 3 is missing entries: retries from 42",
   "tail-cut": "truncates its uncommitted entries 42–43 (term 4) after a conflict with leader 2",
   committed: "commits entries 42–45: on disk on 2 of 3 nodes (1 and 3)",
   applied: "applies entries 42–45: its store is at revision 12",

@@ -261,7 +261,7 @@ describe("install.sh refuses and changes nothing when", () => {
 
   testUntouched("the file is not what SHA256SUMS says", async (scene) => {
     fs.appendFileSync(join(scene.release, "proa-1.2.0-linux-x64.gz"), "x");
-    expectRefusal(await scene.install(), 1, `Cannot trust ${scene.release}/proa-1.2.0-linux-x64.gz`);
+    expectRefusal(await scene.install(), 1, `Checksum mismatch for ${scene.release}/proa-1.2.0-linux-x64.gz`);
   });
 
   testUntouched("the file is missing", async (scene) => {

@@ -31,7 +31,7 @@ const bench = command({
       defaultText: "128, or 10000 with --rate",
     }),
     connections: optionOr("number", integer(1, 10_000), "1", "the number of connections"),
-    callers: option("number", integer(1, 1_000_000), "this many callers, each with one request at a time"),
+    callers: option("number", integer(1, 1_000_000), "the number of callers, each with one request in flight"),
     rate: option("number", integer(1, 100_000_000), "start this many requests per second"),
     valueSize: optionOr("bytes", integer(0, 1024 * 1024), "256", "the size of a value"),
     keyCount: optionOr("number", integer(1, 100_000_000), "10000", "how many keys are used, in random order"),
@@ -56,7 +56,7 @@ const bench = command({
     { command: "proa bench --local 3", does: "puts on a temporary three-node cluster" },
     { command: "proa bench --op get --in-flight 2000 --json", does: "gets from your cluster, for a script" },
     { command: "proa bench --rate 50000 --duration 1m", does: "latency at 50,000 puts per second" },
-    { command: "proa bench --callers 128 --connections 8", does: "as 128 threads of an application would" },
+    { command: "proa bench --callers 128 --connections 8", does: "simulate 128 application threads" },
     {
       command: "proa bench --local 3 --transport tcp,udp --loss 0,1,5",
       does: "compare the transports under packet loss",

@@ -26,7 +26,7 @@ export async function runBench(request: BenchRequest, around: Context): Promise<
   const isTyped = space !== around.env["PROA_SPACE"];
   const context = request.local === undefined ? around : { ...around, globals: { ...around.globals, space: null } };
   if (request.local !== undefined && isTyped && space !== null && space !== "default")
-    throw usageError("bench", `--local starts a cluster of its own, which has no space ${space}`);
+    throw usageError("bench", `--local starts a new cluster, which has no space ${space}`);
   if (request.loss !== undefined || (request.transport ?? []).length > 1) {
     const { runTransports } = await import("./transports.ts");
     return runTransports(request, context);

@@ -16,7 +16,7 @@ export function checkConfig(path: string, { output }: Context): void {
   const mistakes = reading.ok ? misfitsOf(reading.file) : reading.mistakes;
   const missing = reading.ok ? missingIn(reading.file) : [];
   output.result({ ok: mistakes.length === 0, file: path, mistakes, missing }, () =>
-    mistakes.length > 0 ? mistakes.map((mistake) => mistakeLine(path, mistake)).join("") : goodNews(path, missing),
+    mistakes.length > 0 ? mistakes.map((mistake) => mistakeLine(path, mistake)).join("") : validText(path, missing),
   );
   if (mistakes.length === 0) return;
   const count = mistakes.length === 1 ? "a mistake" : `${String(mistakes.length)} mistakes`;
@@ -70,9 +70,9 @@ function missingIn({ values }: ConfigFile): readonly string[] {
   return missing.map((name) => settingOf(name).key);
 }
 
-function goodNews(path: string, missing: readonly string[]): string {
-  if (missing.length === 0) return `${path}: good\n`;
-  return `${path}: good; ${missing.join(", ")} must come from a flag or a variable\n`;
+function validText(path: string, missing: readonly string[]): string {
+  if (missing.length === 0) return `${path}: valid\n`;
+  return `${path}: valid; ${missing.join(", ")} must come from a flag or a variable\n`;
 }
 
 /** Uses the format of compilers, so that editors can jump to the line. */

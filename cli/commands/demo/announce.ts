@@ -59,7 +59,7 @@ function bannerLines(
     `replicate  ${servers.map(({ replicate }) => formatHostPort(replicate)).join(" ")}`,
     ...(etcd.length === 0 ? [] : [`etcd       ${etcd.map((port) => `127.0.0.1:${String(port)}`).join(" ")}`]),
     ...(portTaken === null ? [] : [`           not the default ports, because ${String(portTaken)} is in use`]),
-    `data       ${directory}/n1${servers.length === 1 ? "" : ` to n${String(servers.length)}`}, logs ${file.secure === true ? "and certificates " : ""}beside it`,
+    `data       ${directory}/n1${servers.length === 1 ? "" : ` to n${String(servers.length)}`}, logs ${file.secure === true ? "and certificates " : ""}in the same directory`,
     `try        ${client} kv put greeting hello`,
     `           ${demoCommand(cluster, "kill leader", context)}`,
   ];

@@ -87,7 +87,7 @@ const delay = command({
   args: { links, delay: required(delayText, "the one-way delay, such as 50ms") },
   options: { jitter: option("duration", delayText, "the maximum random deviation from the delay"), oneWay, dir },
   examples: [
-    { command: "proa demo delay 1-2 50ms", does: "100 ms more for a round trip: see proa cluster status" },
+    { command: "proa demo delay 1-2 50ms", does: "adds 100 ms to a round trip: see proa cluster status" },
     { command: "proa demo delay all 20ms --jitter 5ms", does: "15 to 25 ms on every link" },
     { command: "proa demo delay 1-2 0", does: "remove the delay" },
   ],
@@ -112,7 +112,7 @@ const heal = command({
   path: ["demo", "heal"],
   summary: "Remove link faults and resume paused nodes",
   description:
-    "Includes the links of stopped nodes. If links are given, heals only those links. Use proa demo restart for killed nodes.",
+    "Also heals the links of stopped nodes. If links are given, heals only those links. Does not start killed nodes: use proa demo restart.",
   args: { links: optional(linksText, "a link such as 1-2, several such as 1-2,1-3; all faults by default") },
   options: { dir },
   examples: [

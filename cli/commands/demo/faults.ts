@@ -184,7 +184,7 @@ function refuseBoth(sides: readonly (readonly number[])[]): void {
   const seen = new Set<number>();
   for (const id of sides.flat()) {
     if (seen.has(id)) {
-      throw new ProaError("USAGE", `Cannot break a link of node ${String(id)} to itself: it is named on both sides`, {
+      throw new ProaError("USAGE", `Cannot cut a link from node ${String(id)} to itself: it is named on both sides`, {
         hint: "name each node on one side only, as in 1/2,3 or 1-2",
       });
     }

@@ -47,10 +47,10 @@ async function live(
   };
   const owner = new Owner(cluster, started.file, {
     onNodeEnded: (id) => {
-      tell(`node ${String(id)} has ended`);
+      tell(`node ${String(id)} has exited`);
     },
     onNodeStarted: (id) => {
-      tell(`node ${String(id)} is back`);
+      tell(`node ${String(id)} has restarted`);
     },
     onStartFailed: ({ id, reason }) => {
       tell(`node ${String(id)} ${reason}`);

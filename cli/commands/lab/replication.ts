@@ -24,8 +24,8 @@ const replicate: Experiment = {
 
 const sameAnswer: Experiment = {
   name: "same-answer",
-  title: "All three nodes give the same answer",
-  question: "A follower may lag. How can it answer a read without being out of date? (§8, thesis §6.4)",
+  title: "All three nodes return the same value",
+  question: "A follower may lag. How can it serve a read without returning stale data? (§8, thesis §6.4)",
   shows: entryStory,
   prepare: threeNodes,
   run: async (lab) => {
@@ -87,8 +87,8 @@ const cutOffLeader: Experiment = {
     const name = `node ${String(old)}`;
     await lab.step(`cut ${name}, the leader, off from the others`, () => lab.cluster.cutOff(old));
     const answer = await lab.step(`put lonely yes, at ${name}`, () => outcomeOf(lab.cluster.put(old, "lonely", "yes")));
-    if (answer === "refused") throw new Disturbed(`${name} had noticed the cut before the put came`);
-    lab.check(answer === "unknown", `${name} acknowledged a write that no majority has`);
+    if (answer === "refused") throw new Disturbed(`${name} noticed the partition before the put arrived`);
+    lab.check(answer === "unknown", `${name} acknowledged a write that no majority has stored`);
     const next = await lab.event("elected", ({ node }) => node !== old, "the others elected no leader");
     await lab.step(`put shared yes, at node ${String(next.node)}`, () => lab.cluster.put(next.node, "shared", "yes"));
     await lab.step("heal the links", () => lab.cluster.heal());

@@ -68,7 +68,9 @@ export async function runLab(request: LabRequest, context: Context): Promise<voi
     if (isKept) {
       cluster.leave();
       const dir = `--dir ${quoteWord(cluster.directory)}`;
-      context.output.note(`the cluster still runs: proa demo status ${dir}\nend it with: proa demo down --wipe ${dir}`);
+      context.output.note(
+        `the cluster is still running: proa demo status ${dir}\nstop it with: proa demo down --wipe ${dir}`,
+      );
     } else await cluster.remove();
     end.exitIfSignalled();
   }

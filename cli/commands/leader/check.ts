@@ -23,7 +23,7 @@ export async function checkLeader(node: number | undefined, context: Context): P
   const isElsewhere = leader !== null && leader !== node && !ours.some(({ report }) => report?.node_id === leader);
   if (ours.length === 0 && (node === undefined || !isElsewhere)) {
     const reason = node === undefined ? "no local node responds" : "it does not respond";
-    throw new ProaError("UNREACHABLE", `Cannot tell whether ${subject} leads: ${reason}`, {
+    throw new ProaError("UNREACHABLE", `Cannot determine whether ${subject} leads: ${reason}`, {
       hint: "start it, or specify its service port with --endpoints, or its id with --node",
       tried: replies.flatMap(({ endpoint, report, reason }) => (report === null ? [`${endpoint}: ${reason}`] : [])),
     });

@@ -68,7 +68,7 @@ const ls = command({
   description:
     "Shows each lease's remaining TTL, as measured by the leader. --output jsonl prints leases as their pages arrive.",
   args: {},
-  options: { limit: option("number", integer(1), "at most this many; a note says when there are more") },
+  options: { limit: option("number", integer(1), "at most this many; a note reports if there are more") },
   examples: [
     { command: "proa lease ls", does: "every lease" },
     { command: "proa lease ls --output jsonl | jq 'select(.remaining_ms < 5000).id'", does: "leases that expire soon" },

@@ -33,7 +33,7 @@ export async function keepalive(
 
 function neverRenewed(id: number): ProaError {
   return new ProaError("UNREACHABLE", `Cannot renew lease ${id}: no node responded within --timeout`, {
-    hint: "see which nodes serve: proa cluster status",
+    hint: "see which nodes are available: proa cluster status",
     applied: "unknown",
   });
 }

@@ -7,7 +7,7 @@ const directory = required(text, "the data directory of a stopped node");
 const show = command({
   path: ["log", "show"],
   inSpace: true,
-  summary: "Print the log of a node as it is on disk",
+  summary: "Print the Raft log of a stopped node",
   description:
     "Prints one entry per line: index, term, kind, size and commands. Corrupt entries are marked, and reading " +
     "continues. Works on a copy and never writes to the directory. Exits with 9 if the node is running.",
@@ -15,7 +15,7 @@ const show = command({
   options: {
     from: option("index", integer(1), "the first index"),
     to: option("index", integer(1), "the last index, inclusive"),
-    limit: option("number", integer(1), "at most this many entries; a note says when there are more"),
+    limit: option("number", integer(1), "at most this many entries; a note reports if there are more"),
   },
   examples: [
     { command: "proa log show ./n1", does: "every entry" },
@@ -47,8 +47,8 @@ const diff = command({
   inSpace: true,
   summary: "Find where the logs of two nodes diverge, and which is correct",
   description:
-    "Compares the entries that both logs hold. The correct log is the one whose entry is known to be committed; " +
-    "failing that, it is probably the log that would win an election. Exits with 7 if the logs diverge, and with 0 " +
+    "Compares the entries that both logs hold. The correct log is the one whose entry is known to be committed. " +
+    "If neither is, the correct log is probably the log that would win an election. Exits with 7 if the logs diverge, and with 0 " +
     "if one merely extends the other. Changes nothing. Exits with 9 if either node is running.",
   args: { directory, other },
   options: {},

@@ -41,7 +41,7 @@ interface Verdict {
 export function diffLogs(directories: readonly [string, string], context: Context): void {
   const { runtime, globals } = context;
   const space = globals.space ?? defaultSpace;
-  refuseStrangers(directories);
+  checkSameCluster(directories);
   const open = <T>(directory: string, look: (log: StoredLog) => T): T =>
     inspectDirectory({ runtime, directory: resolve(directory), scratch: tmpdir() }, look);
   const [left, right] = directories;
@@ -78,13 +78,13 @@ function compare(sides: readonly [Side, Side], { output }: Context): void {
     const lines = sides.map(sideText);
     if (sameTo !== null) lines.push(`same from ${from} to ${sameTo}`);
     if (parting !== null) {
-      lines.push(`part at ${parting.index}:`);
+      lines.push(`diverge at ${parting.index}:`);
       parting.entries.forEach((entry, at) => lines.push(`  ${sides[at]?.directory ?? ""}: ${entryText(entry)}`));
     }
     lines.push(
       right === null
-        ? `undecided: ${reason}`
-        : `${certain ? "right" : "likely right"}: ${sides[right].directory}, ${reason}`,
+        ? `${certain ? "identical" : "undecided"}: ${reason}`
+        : `${certain ? "correct" : "probably correct"}: ${sides[right].directory}, ${reason}`,
     );
     return lines.map((line) => `${line}\n`).join("");
   });
@@ -94,7 +94,7 @@ function compare(sides: readonly [Side, Side], { output }: Context): void {
   });
 }
 
-function refuseStrangers(directories: readonly [string, string]): void {
+function checkSameCluster(directories: readonly [string, string]): void {
   const [left, right] = directories.map((directory) => readIdentity(resolve(directory)));
   if (!left || !right || left.clusterId === right.clusterId) return;
   throw new ProaError(
@@ -143,9 +143,9 @@ function isSame({ entry: a }: InspectedEntry, { entry: b }: InspectedEntry): boo
 function verdictOnParting(sides: readonly [Side, Side], { index, entries }: Parting): Verdict {
   const whole = entries.map(({ entry }) => entry !== null);
   if (whole[0] !== whole[1]) {
-    return { right: whole[0] === true ? 0 : 1, certain: true, reason: "because the other node's entry is damaged" };
+    return { right: whole[0] === true ? 0 : 1, certain: true, reason: "because the other node's entry is corrupt" };
   }
-  if (whole[0] !== true) return { right: null, certain: false, reason: "both entries are damaged" };
+  if (whole[0] !== true) return { right: null, certain: false, reason: "both entries are corrupt" };
   const [left, right] = sides.map(({ committed }) => committed >= index);
   if (left && right)
     return {
@@ -175,7 +175,11 @@ function verdictOnEnds(
   if (longer === null) return { right: null, certain: true, reason: "both logs end at the same entry" };
   const missing = sides[longer].last - to;
   const gap = from > to ? `, and begins at ${from}, after the end of the other` : "";
-  return { right: longer, certain: true, reason: `which has ${missing} more${gap}` };
+  return {
+    right: longer,
+    certain: true,
+    reason: `which has ${missing} more ${missing === 1 ? "entry" : "entries"}${gap}`,
+  };
 }
 
 /** The more up-to-date log (§5.4.1); null if both end at the same index and term. */
@@ -188,20 +192,20 @@ function hintFor({ right, certain }: Verdict, sides: readonly [Side, Side], { in
   if (right === null) return "compare each with the log of a third node, and keep both directories";
   const other = sides[right === 0 ? 1 : 0];
   if (entries[right === 0 ? 1 : 0].entry === null)
-    return "replace the node with the damaged log by one with a new id and an empty directory";
+    return "replace the node with the corrupt log with a node that has a new id and an empty directory";
   const leaves = `node ${other.nodeId ?? "?"} drops its entries from ${index} on when the leader sends replacements`;
   return certain
     ? `start the nodes: ${leaves}`
-    : `compare with the log of a third node; if it has the same as ${sides[right].directory}, ${leaves}`;
+    : `compare with the log of a third node; if it matches ${sides[right].directory}, ${leaves}`;
 }
 
 function sideText({ directory, nodeId, first, last, committed, lastTerm }: Side): string {
-  const range = last < first ? "no entries" : `entries ${first} to ${last}, the last of term ${lastTerm}`;
-  return `${directory}: node ${nodeId ?? "?"}, ${range}, committed to ${committed} at least`;
+  const range = last < first ? "no entries" : `entries ${first} to ${last}, last term ${lastTerm}`;
+  return `${directory}: node ${nodeId ?? "?"}, ${range}, committed to at least ${committed}`;
 }
 
 function entryText(place: InspectedEntry): string {
-  if (place.entry === null) return `damaged: ${place.problem}`;
+  if (place.entry === null) return `corrupt: ${place.problem}`;
   const { term, kind } = place.entry;
   return `term ${term}, ${kind} ${contentText(place.entry)}`.trimEnd();
 }

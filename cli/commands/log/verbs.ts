@@ -54,16 +54,20 @@ export function verifyLog({ directory: typed }: { readonly directory: string }, 
   output.result({ directory, ok: problems.length === 0, groups: facts, snapshots, problems }, () => {
     const lines = groups.map(
       ({ group, firstIndex, lastIndex, entries, bytes, term }) =>
-        `group ${group}: ${entries} entries whole, ${firstIndex}..${lastIndex}, ${bytes} bytes, term ${term ?? "unknown"}`,
+        `group ${group}: ${entries} valid entries, ${firstIndex}..${lastIndex}, ${bytes} bytes, term ${term ?? "unknown"}`,
     );
     if (snapshots > 0) lines.push(`snapshots: ${snapshots}`);
-    lines.push(...problems.map((problem) => `wrong: ${problem}`));
+    lines.push(...problems.map((problem) => `problem: ${problem}`));
     return lines.map((line) => `${line}\n`).join("");
   });
   if (problems.length === 0) return output.note("ok");
-  throw new ProaError("CHECK_FAILED", `Cannot trust ${directory}: ${problems[0] ?? ""}${others(problems.length - 1)}`, {
-    hint: "keep the directory for inspection, and replace the node by one with a new id and an empty directory",
-  });
+  throw new ProaError(
+    "CHECK_FAILED",
+    `Verification of ${directory} failed: ${problems[0] ?? ""}${others(problems.length - 1)}`,
+    {
+      hint: "keep the directory for inspection, and replace the node by one with a new id and an empty directory",
+    },
+  );
 }
 
 function others(count: number): string {
@@ -115,7 +119,7 @@ function membersJson({ voters, outgoing, learners }: Membership): Record<string,
 }
 
 function cellsOf(place: InspectedEntry): readonly string[] {
-  if (place.entry === null) return [String(place.index), "", "damaged", "", place.problem];
+  if (place.entry === null) return [String(place.index), "", "corrupt", "", place.problem];
   const { index, term, kind, payload } = place.entry;
   return [String(index), String(term), kind, String(payload.length), contentText(place.entry)];
 }
@@ -126,7 +130,7 @@ const commandsShown = 4;
 /** What an entry holds, in a few words. */
 export function contentText(entry: Entry): string {
   const { problem, members } = contentOf(entry);
-  if (typeof problem === "string") return `damaged: ${problem}`;
+  if (typeof problem === "string") return `corrupt: ${problem}`;
   if (members !== undefined) return JSON.stringify(members);
   if (entry.kind === "noop") return "";
   const commands = commandsIn(entry);

@@ -18,7 +18,7 @@ export function manualPages(commands: readonly CommandOutline[], version: string
     const path = [group];
     if (commands.some((command) => command.path.length === 1 && command.path[0] === group)) continue;
     const verbs = commands.filter((command) => command.path[0] === group);
-    const usage: Section = ["SYNOPSIS", line(`proa ${group} <verb> [arguments] [options]`)];
+    const usage: Section = ["SYNOPSIS", line(`proa ${group} <subcommand> [arguments] [options]`)];
     pages.set(
       pageName(path),
       page({ path, version, summary, sections: [usage, ["COMMANDS", rows(verbs.map(linkTo))], seeAlso] }),
@@ -31,7 +31,7 @@ export function manualPages(commands: readonly CommandOutline[], version: string
   return pages;
 }
 
-const about = "A replicated key-value store on Raft, and the tools around it";
+const about = "A distributed key-value store, replicated with Raft";
 
 type Section = readonly [title: string, text: string];
 
@@ -67,7 +67,7 @@ const exitStatus: readonly Row[] = [
   ["5", "key or object not found"],
   ["6", "precondition failed"],
   ["7", "a check failed"],
-  ["8", "not authorised"],
+  ["8", "authentication failed or permission denied"],
   ["9", "local resource: port busy, data directory locked, disk full"],
   ["124", "timed out"],
 ];
@@ -102,7 +102,7 @@ interface PageParts {
 function page({ path, version, summary, sections }: PageParts): string {
   const name = pageName(path);
   const parts = sections.filter(([, text]) => text !== "").map(([title, text]) => `.SH ${title}\n${text}\n`);
-  const head = `.TH ${quoted(name.toUpperCase())} 1 "" ${quoted(`proa ${version}`)} "Manual of proa"\n`;
+  const head = `.TH ${quoted(name.toUpperCase())} 1 "" ${quoted(`proa ${version}`)} "proa Manual"\n`;
   return `${head}.SH NAME\n${escape(name)} \\- ${escape(summary)}\n${parts.join("")}`;
 }
 

@@ -115,7 +115,7 @@ export function summaryText({ puts, ok, not_applied, unknown, p50_us, p99_us, ma
   const lines = windows.map((window) => {
     const failed = window.not_applied + window.unknown;
     const why = window.reason === null ? "slow" : `${failed} failed: ${window.reason}`;
-    return `without service for ${window.ms} ms from ${window.from} ${window.to === null ? "on" : `to ${window.to}`} (${why})\n`;
+    return `unavailable for ${window.ms} ms from ${window.from} to ${window.to ?? "the end"} (${why})\n`;
   });
   const served = ok > 0 && lines.length === 0 ? "no downtime\n" : "";
   return `${counts}${times}\n${served}${lines.join("")}`;

@@ -18,11 +18,11 @@ const sim = command({
   options: {
     seed: option("number", integer(0, seedMax), "run this seed"),
     seeds: option("range", seedRange, "run these seeds, such as 1..1000", { defaultText: "1..100" }),
-    jobs: optionOr("number", integer(1, 256), "1", "how many processes share the work"),
-    nodes: option("number", integer(1, 9), "the number of nodes", { defaultText: "the seed's choice" }),
-    clients: option("number", integer(0, 100), "the number of clients", { defaultText: "the seed's choice" }),
+    jobs: optionOr("number", integer(1, 256), "1", "the number of parallel processes"),
+    nodes: option("number", integer(1, 9), "the number of nodes", { defaultText: "chosen by the seed" }),
+    clients: option("number", integer(0, 100), "the number of clients", { defaultText: "chosen by the seed" }),
     duration: option("duration", duration, "how long faults are injected, in virtual time", {
-      defaultText: "the seed's choice",
+      defaultText: "chosen by the seed",
     }),
     powerCutAtWrite: option(
       "count",
@@ -30,7 +30,7 @@ const sim = command({
       "cut the power of all nodes at this write, counted over all disks",
     ),
     faults: option("list", faultList, "the faults to inject, such as loss,crashes, or none", {
-      defaultText: "the seed's choice",
+      defaultText: "chosen by the seed",
     }),
     first: flag("stop at the first run that fails"),
     trace: flag("print every event of a run that fails, and of any run of --seed"),
@@ -43,7 +43,7 @@ const sim = command({
     { command: "proa sim --seed 4711 --trace", does: "one run, event by event" },
     {
       command: "proa sim --nodes 5 --faults partitions,crashes --seeds 1..1000",
-      does: "five nodes, with these faults alone",
+      does: "five nodes, with only these faults",
     },
   ],
   run: async ({ options }, context) => (await import("./run.ts")).simulate(options, context),

@@ -101,7 +101,7 @@ function printTrace(seed: number, overrides: PlanOverrides, linesMax: number): v
     lines.splice(1, 1); // the plan stays
     omitted++;
   });
-  if (omitted > 0) lines.splice(1, 0, `… ${omitted} events; all of them: ${replayCommand(seed, overrides)} --trace`);
+  if (omitted > 0) lines.splice(1, 0, `… ${omitted} events; to see all: ${replayCommand(seed, overrides)} --trace`);
   out(`${lines.join("\n")}\n`);
   if (failure !== null) out(`${failure.stack}\nrepeat: ${replayCommand(seed, overrides)}\n`);
 }

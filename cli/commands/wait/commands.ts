@@ -22,11 +22,11 @@ const ready = command({
   path: ["wait", "ready"],
   inSpace: true,
   summary: "Wait until a node can serve reads and writes",
-  description: "Returns when one of the endpoints says that it is ready. Exits with 124 if --timeout expires.",
+  description: "Returns when one of the endpoints reports that it is ready. Exits with 124 if --timeout expires.",
   args: {},
   options: {},
   examples: [
-    { command: "proa wait ready && proa kv put greeting hello", does: "a write that will not have to wait" },
+    { command: "proa wait ready && proa kv put greeting hello", does: "wait for the cluster, then write" },
     { command: "proa wait ready -e 127.0.0.1:5002 --timeout 1m", does: "for one node after its restart" },
   ],
   run: async (_input, context) => (await import("./verbs.ts")).waitUntilReady(context),

@@ -83,7 +83,7 @@ export class AdminPort {
         return this.respond(200, this.metrics(), { "content-type": contentTypes.prometheus });
       default:
         throw new ProaError("INVALID_REQUEST", "This node is a proa/raft replica, not a key-value store", {
-          hint: "it serves status, health, metrics, members and leader transfer",
+          hint: "replicas support only status, health checks, metrics, membership changes and leadership transfer",
         });
     }
   }
