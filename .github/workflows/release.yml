@@ -41,7 +41,7 @@ jobs:
         run: test "$GITHUB_REF_NAME" = "v$(node -p 'require("./package.json").version')"
       - run: npm run release
       - run: npm pack --pack-destination dist/release
-      - run: sha256sum --check SHA256SUMS
+      - run: sha256sum proa-*.tgz >>SHA256SUMS && sha256sum --check SHA256SUMS
         working-directory: dist/release
       - uses: actions/upload-artifact@v4
         with:
