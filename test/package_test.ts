@@ -1,8 +1,8 @@
 /** What package.json promises to those who install proa, as far as that can be seen without installing it. */
 import { expect, test } from "bun:test";
 import { spawnSync } from "node:child_process";
-import { existsSync, readFileSync } from "node:fs";
-import { dirname, join } from "node:path";
+import { existsSync, readdirSync, readFileSync } from "node:fs";
+import { dirname, join, posix } from "node:path";
 import process from "node:process";
 import { fileURLToPath } from "node:url";
 import { gzipSync } from "node:zlib";
@@ -14,6 +14,7 @@ interface Manifest {
   readonly engines?: { readonly node?: string };
   readonly exports: Readonly<Record<string, string | Readonly<Record<string, string>>>>;
   readonly bin: string;
+  readonly files: readonly string[];
 }
 
 const manifestOf = (folder: string): Manifest => JSON.parse(readFileSync(join(root, folder, "package.json"), "utf8"));
@@ -37,6 +38,19 @@ test("each entry is compiled from a file that is there", () => {
     new Set(["cli/node.ts", "src/mod.ts", "src/connect.ts", "src/raft_library.ts", "src/raft_testing.ts"]),
   );
   expect(sources.filter((source) => !existsSync(join(root, source)))).toEqual([]);
+});
+
+test("the package includes every file that its README and docs link to", () => {
+  const included = ["README.md", "LICENSE", ...manifestOf(".").files]; // npm always packs the first two
+  const docs = readdirSync(join(root, "docs"), { recursive: true, encoding: "utf8" });
+  const pages = ["README.md", ...docs.filter((name) => name.endsWith(".md")).map((name) => `docs/${name}`)];
+  const targets = pages.flatMap((page) =>
+    [...readFileSync(join(root, page), "utf8").matchAll(/\]\(([^):#]+)[)#]/g)].map(([, path = ""]) =>
+      posix.join(posix.dirname(page), path),
+    ),
+  );
+  expect(targets).toContain("docs/start/cluster.md");
+  expect(targets.filter((path) => !included.some((entry) => `${path}/`.startsWith(`${entry}/`)))).toEqual([]);
 });
 
 test("a client alone stays under 60 kB when it is bundled and compressed", () => {

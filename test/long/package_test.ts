@@ -75,8 +75,9 @@ test.skipIf(obstacle !== null)(
     await using node = await startNode({ id: 1, servers, data: join(target, "n1") });
     await inProject(join(target, packed), async (project) => {
       expect(missingImports(join(project, "node_modules", "proa", "dist", "npm"))).toEqual([]);
+      expect(existsSync(join(project, "node_modules", "proa", "docs", "start", "cluster.md"))).toBe(true);
       writeFileSync(join(project, "program.ts"), program);
-      cpSync(join(root, "examples", "raft"), project, { recursive: true });
+      cpSync(join(project, "node_modules", "proa", "examples", "raft"), project, { recursive: true });
       writeFileSync(join(project, "simulation.ts"), simulation);
       const compiler = join(root, "node_modules", "typescript", "bin", "tsc");
       const strict = [
