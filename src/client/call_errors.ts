@@ -37,7 +37,7 @@ export function noNodeServes(doing: string, tried: readonly string[]): ProaError
 }
 
 export function unknownOutcome(doing: string, tried: readonly string[], cause?: unknown): ProaError {
-  const text = `Cannot tell whether it took effect: ${doing} was sent, and no response arrived`;
+  const text = `The outcome is unknown: ${doing} was sent, and no response arrived`;
   const detail = { hint: "read before you write again", tried, ...(cause === undefined ? {} : { cause }) };
   return new ProaError("OUTCOME_UNKNOWN", text, detail);
 }

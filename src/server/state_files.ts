@@ -18,7 +18,7 @@ export function readStateJson<T>(
   if (text === null) return null;
   const { data } = schema.safeParse(parseJson(Buffer.from(text)));
   if (data !== undefined) return data;
-  throw new ProaError("DATA_CORRUPT", `${path} is damaged, or was written by a newer version of proa`, {
+  throw new ProaError("DATA_CORRUPT", `${path} is corrupt, or was written by a newer version of proa`, {
     hint: "restore the file, or delete it and start the node with all of its original flags",
   });
 }

@@ -96,7 +96,7 @@ export function parseRequestId(text: string): RequestId | null {
 export function onceProblem(status: string): ProaError | null {
   switch (status) {
     case "requestExpired":
-      return new ProaError("REQUEST_EXPIRED", "Cannot tell whether it took effect before: its request id is too old", {
+      return new ProaError("REQUEST_EXPIRED", "The outcome of earlier attempts is unknown: the request id is too old", {
         applied: "unknown",
         hint: "read the key, then retry with a new id if needed",
       });

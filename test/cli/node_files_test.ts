@@ -31,7 +31,7 @@ test("a restart reads the stored membership and inherits security settings", () 
     expect([restart({ cert: "/n.crt" }).tls, restart({ insecure: true }).cert]).toEqual([undefined, undefined]);
     expect(() => restart({ transport: "udp" })).toThrow("Cannot switch to UDP");
     writeStateFile(join(data, "security.json"), "{");
-    expect(() => restart({})).toThrow("is damaged");
+    expect(() => restart({})).toThrow("is corrupt");
   }));
 
 test("--join and --advertise take hosts without ports", () => {

@@ -28,8 +28,8 @@ const cases: readonly (readonly [name: string, error: unknown, sent: "no" | "may
   ["Deno: no such host", nodeError("ENOTFOUND", "getaddrinfo ENOTFOUND h"), "no", "host not found"],
   ["Deno: closed", nodeError("ECONNRESET", "socket hang up"), "maybe", "connection lost"],
   ["Deno: cut within the answer", nodeError("ECONNRESET", "aborted"), "maybe", "connection lost"],
-  ["timeout", Object.assign(new Error("timed out"), { name: "TimeoutError" }), "maybe", "no answer"],
-  ["abort", Object.assign(new Error("aborted"), { name: "AbortError" }), "maybe", "no answer"],
+  ["timeout", Object.assign(new Error("timed out"), { name: "TimeoutError" }), "maybe", "no response"],
+  ["abort", Object.assign(new Error("aborted"), { name: "AbortError" }), "maybe", "no response"],
   ["something else", "odd", "maybe", "odd"],
 ];
 
@@ -60,12 +60,12 @@ test("this runtime: the connection is cut", async () => {
   });
 });
 
-test("this runtime: no answer", async () => {
+test("this runtime: no response", async () => {
   await withServers([silentServer()], async (server) => {
     expect(await exchange(server.endpoint, request, shortLimits)).toEqual({
       kind: "failed",
       sent: "maybe",
-      reason: "no answer",
+      reason: "no response",
     });
   });
 });

@@ -104,7 +104,7 @@ export class HttpClient {
         results = await Promise.all(
           endpoints.map(async (endpoint) => ({ ...(await this.ask(endpoint, request, limitMs)), endpoint })),
         );
-        const isSlow = results.some((result) => result.kind === "failed" && result.reason === "no answer");
+        const isSlow = results.some((result) => result.kind === "failed" && result.reason === "no response");
         const hasAnswer = this.network.travelMs > 0 || results.some(({ kind }) => kind === "answered");
         return isSlow && !hasAnswer ? null : results;
       },
@@ -169,7 +169,7 @@ export class HttpClient {
     const { endpoints } = this.options;
     const isRead = sending.kind === "read";
     // If no endpoint responded in the last round, the network is slow: dividing the time again would fail them all.
-    const isSlow = endpoints.every((endpoint) => setbacks.get(endpoint)?.reason === "no answer");
+    const isSlow = endpoints.every((endpoint) => setbacks.get(endpoint)?.reason === "no response");
     for (const [at, endpoint] of endpoints.entries()) {
       const remainingMs = this.remainingMs();
       if (remainingMs === 0) break;
@@ -290,7 +290,7 @@ function notReady({ doing }: ClientRequest, answer: HttpAnswer): ProaError {
 }
 
 function unknownOutcome({ request: { doing }, attempts: { lost: tried }, id }: Sending): ProaError {
-  const message = `Cannot tell whether it took effect: ${doing} was sent, and no response arrived`;
+  const message = `The outcome is unknown: ${doing} was sent, and no response arrived`;
   if (id === null)
     return new ProaError("OUTCOME_UNKNOWN", message, {
       hint: "check the outcome before you retry: proa kv get, proa cluster status",

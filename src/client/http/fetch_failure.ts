@@ -36,7 +36,7 @@ export function mayBeCertificate(error: unknown): boolean {
 /** Classifies what `fetchOnce`, or reading the body of its answer, has thrown. */
 export function classifyFetchFailure(error: unknown): FetchFailure {
   if (!(error instanceof Error)) return { sent: "maybe", reason: String(error) };
-  if (error.name === "AbortError" || error.name === "TimeoutError") return { sent: "maybe", reason: "no answer" };
+  if (error.name === "AbortError" || error.name === "TimeoutError") return { sent: "maybe", reason: "no response" };
   const unsent = reasonOfUnsentCode[codeOf(error)];
   if (unsent !== undefined) return { sent: "no", reason: unsent };
   if (certificateCode.test(codeOf(error))) return { sent: "no", reason: `certificate refused: ${codeOf(error)}` };
