@@ -1,9 +1,9 @@
-/** The errors that calls of the library end with when no node says how, and which of a node's are worth another try. */
+/** The errors that the client library creates itself, and the server errors that it retries. */
 import { ProaError } from "../lib/errors.ts";
 import type { ErrorCode } from "../lib/errors.ts";
 import type { Operation } from "./operation.ts";
 
-/** What passes by itself, or is different elsewhere. */
+/** Transient errors: a later attempt, or another node, may succeed. */
 export const passingCodes: ReadonlySet<ErrorCode> = new Set([
   "NO_LEADER",
   "NOT_LEADER",
@@ -16,7 +16,7 @@ export const passingCodes: ReadonlySet<ErrorCode> = new Set([
   "READ_TIMEOUT",
 ]);
 
-/** The setback of an endpoint that serves HTTP requests only. */
+/** The failure reason for an endpoint that serves plain HTTP but no WebSocket. */
 export const upgradeFailed = "HTTP works, but the WebSocket upgrade failed";
 
 const seeStatus = "see which nodes serve: proa cluster status";
@@ -42,13 +42,13 @@ export function unknownOutcome(doing: string, tried: readonly string[], cause?: 
   return new ProaError("OUTCOME_UNKNOWN", text, detail);
 }
 
-/** The node did what was asked, but what it said about it cannot be read. */
+/** The node executed the operation, but its response cannot be decoded. */
 export function damagedAnswer({ kind, doing }: Operation<unknown>, tried: string): ProaError {
   const applied = kind === "write" ? "unknown" : "no";
   return new ProaError("INTERNAL", `Cannot read the response to ${doing}`, { applied, tried: [tried] });
 }
 
-/** Changes from `from` on are asked for, of a store that has not come as far. */
+/** The error for a watch that starts at a revision that the store has not reached. */
 export function futureWatch(from: number, revision: number): ProaError {
   return new ProaError("FUTURE_REVISION", `Cannot watch from revision ${from}: the store is at revision ${revision}`, {
     hint:
@@ -62,7 +62,7 @@ export function closedError(doing: string): ProaError {
   return new ProaError("STOPPING", `Cannot ${doing}: the client was closed`);
 }
 
-/** What a call that `signal` ended rejects with: the program's own reason, where that is an error. */
+/** The rejection value of an aborted call: the signal's reason if it is an `Error`, otherwise an `AbortError`. */
 export function abortReason({ reason }: AbortSignal, what: "call" | "watch"): Error {
   return reason instanceof Error ? reason : new DOMException(`the ${what} was aborted`, "AbortError");
 }

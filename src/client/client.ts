@@ -58,7 +58,7 @@ import { type Schema, textCodec } from "./views/codec.ts";
 import { type Update, View } from "./views/view.ts";
 
 const timeoutMsDefault = 5000;
-/** A range without a key. */
+/** An empty range. */
 const noKeys = { start: Uint8Array.of(0), end: Uint8Array.of(0) };
 
 /**
@@ -76,7 +76,7 @@ export class Client {
   private readonly updater: Updater;
   private readonly root: View<string>;
 
-  /** Programs call `connect`, which knows the clock. Throws a `NotAppliedError` for an endpoint that is none. */
+  /** Use `connect`, which supplies the clock. Throws a `NotAppliedError` for a malformed endpoint. */
   constructor(options: ConnectOptions, clock: ClientClock) {
     checkFields(options, shapes.connect, "connect options");
     if (options.tls !== undefined) checkFields(options.tls, shapes.tls, "tls options");
@@ -199,11 +199,11 @@ export class Client {
         const query = { ...page, limit: null, keysOnly: false, revision };
         return this.run(rangeOperation(query, "linearizable"), { signal });
       };
-      const state = only === "delete" ? noKeys : range; // what is there was put
+      const state = only === "delete" ? noKeys : range; // existing keys are reported as puts
       return stateThenChanges({ range: state, read, changes: (next) => changes(Promise.resolve(next)), signal, clock });
     }
     const begin = from === null ? this.revision(options).then((revision) => revision + 1) : Promise.resolve(from);
-    begin.catch(() => undefined); // reading the first change rejects with it
+    begin.catch(() => undefined); // the error is thrown when the first change is read
     return changes(begin);
   }
 
@@ -322,7 +322,7 @@ function checkedTimeout(timeoutMs: number): number {
   throw invalidCall(`Cannot wait for ${timeoutMs} ms: the timeout must be positive`);
 }
 
-/** Throws a `NotAppliedError` for files that cannot be read, and for endpoints that contradict them or each other. */
+/** Throws a `NotAppliedError` if a TLS file is unreadable, or if the endpoints mix plain HTTP and TLS. */
 function securityFor(endpoints: readonly string[], tls: TlsFiles | undefined): Security {
   const said = new Set(endpoints.flatMap((text) => isNamedSecure(text) ?? []));
   if (said.size > 1 || (said.has(false) && tls !== undefined))

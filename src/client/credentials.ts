@@ -1,10 +1,10 @@
-/** How the requests of a client say whose they are, where the cluster has users: in the header `Authorization`. */
+/** Builds the `Authorization` header that identifies a client when authentication is enabled. */
 import { wrongType } from "./arguments.ts";
 
-/** A name with its password, or a token that a node has given for them. */
+/** A user name and password, or a token that a node issued for them. */
 export type Credentials = { readonly user: string; readonly password: string } | { readonly token: string };
 
-/** What the header says. */
+/** The value of the `Authorization` header. */
 export function authorizationOf(credentials: Credentials): string {
   const given: Readonly<Record<string, unknown>> = credentials;
   for (const name of "token" in given ? ["token"] : ["user", "password"])
@@ -16,7 +16,7 @@ export function authorizationOf(credentials: Credentials): string {
 
 let ofProcess: string | null = null;
 
-/** Lets all requests of this process say so that name nobody else; null: none does. Nodes say it of each request themselves. */
+/** Sets the default `Authorization` header for requests of this process; null sends none. Nodes set it per request. */
 export function setProcessAuthorization(authorization: string | null): void {
   ofProcess = authorization;
 }
@@ -25,7 +25,7 @@ export function processAuthorization(): string | null {
   return ofProcess;
 }
 
-/** The header; nothing for null. */
+/** The `Authorization` header, or no header for null. */
 export function authorizationHeaders(authorization: string | null): Readonly<Record<string, string>> {
   return authorization === null ? {} : { authorization };
 }

@@ -9,11 +9,11 @@ import { backoffMs, pause } from "./retry.ts";
 /** Why an endpoint did not serve a request. */
 export interface Setback {
   readonly reason: string;
-  /** No server was there: the connection was refused, or the host is unknown. */
+  /** The connection was refused, or the host is unknown. */
   readonly isAbsent?: boolean;
   /** The error that explains the failure, if the node or its certificate gave one. */
   readonly refusal?: ProaError | undefined;
-  /** Waiting will not change the refusal. */
+  /** A retry would fail in the same way. */
   readonly isPermanent?: boolean;
 }
 

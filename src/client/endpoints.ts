@@ -1,6 +1,6 @@
-/** How a service port is named: `host:port`, with brackets around an IPv6 address. Looks nothing up. */
+/** Parses service endpoints: `host:port`, with brackets around an IPv6 address. Does not resolve names. */
 
-/** The endpoints of a cluster that was started with the ports of the manual. */
+/** The endpoints of a local cluster on the default ports. */
 export const defaultEndpoints: readonly string[] = ["127.0.0.1:5001", "127.0.0.1:5002", "127.0.0.1:5003"];
 
 /** Whether `text` is `host:port`, `a.b.c.d:port` or `[address]:port`, with a port from 1 to 65535. */
@@ -15,13 +15,13 @@ function isPort(digits: string): boolean {
 
 export type EndpointReading =
   | { readonly ok: true; readonly endpoint: string }
-  /** `reason` follows "expected host:port, such as 127.0.0.1:5001"; null where there is no more to say. */
+  /** `reason` is appended to "expected host:port, such as 127.0.0.1:5001"; null if there is no further detail. */
   | { readonly ok: false; readonly reason: string | null };
 
-/** Of a WebSocket, too: the same port takes both. */
+/** Includes the WebSocket schemes, because one port serves both protocols. */
 const isSecureScheme: Readonly<Record<string, boolean>> = { http: false, ws: false, https: true, wss: true };
 
-/** Whether TLS is spoken with the endpoint that `text` names; null where it does not say. */
+/** Whether the scheme of `text` selects TLS; null if it has no known scheme. */
 export function isNamedSecure(text: string): boolean | null {
   const [, scheme = ""] = /^\s*([a-z]+):\/\//i.exec(text) ?? [];
   return isSecureScheme[scheme.toLowerCase()] ?? null;
@@ -46,7 +46,7 @@ export function readClientEndpoint(text: string): EndpointReading {
   return reading.ok ? { ok: true, endpoint: reading.endpoint + path } : reading;
 }
 
-/** The endpoint that `text` names, as people copy it: a URL, in capitals, with blanks around it, an IPv6 address without brackets. */
+/** Parses an endpoint leniently: accepts a URL, upper case, surrounding whitespace and an unbracketed IPv6 address. */
 export function readEndpoint(text: string): EndpointReading {
   const [, scheme = "http", rest = ""] = /^(?:([a-z][a-z0-9+.-]*):\/\/)?(.*)$/is.exec(text.trim()) ?? [];
   if (isSecureScheme[scheme.toLowerCase()] === undefined)
@@ -66,8 +66,8 @@ export function readEndpoint(text: string): EndpointReading {
 }
 
 /**
- * An IPv6 address without brackets, and a port. `fe80::1:5001` may be one without a port, so only what has too many groups or
- * digits for that is taken apart, and the local address.
+ * Parses an unbracketed IPv6 address with a port. `fe80::1:5001` is also a valid address without a port, so the port is
+ * split off only if the whole text is not an address, or if the host is `::1`.
  */
 function readBareAddress(text: string): EndpointReading {
   const at = text.lastIndexOf(":");

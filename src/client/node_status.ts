@@ -1,16 +1,16 @@
-/** What `GET /api/status` says, as far as a client looks at it. Fields that are missing make it no status. */
+/** Parses the fields of `GET /api/status` that clients use. A response without a required field is rejected. */
 import { isRecord, parseJson } from "../lib/json.ts";
 import type { HealthStatus } from "../lib/alarms.ts";
 
-/** One node's own view. The names are those of the wire. */
+/** One node's own view. Field names are as on the wire. */
 export interface NodeReport {
   readonly cluster_id: string;
   readonly cluster: string;
   readonly node_id: number;
   readonly version: string;
-  /** The Raft group that this is about; 0 is that of the space `default`. */
+  /** The Raft group that the report describes; 0 is the space `default`. */
   readonly group?: number;
-  /** `none`: the node does not have the space that was asked for. */
+  /** `none`: the node does not host the requested space. */
   readonly role: string;
   readonly term: number;
   readonly leader: number | null;
@@ -23,9 +23,9 @@ export interface NodeReport {
     /** The ids of removed members, which cannot be used again. */
     readonly retired?: readonly number[];
   };
-  /** Whether its replicate port believes everybody who reaches it; a node of an older build does not say. */
+  /** Whether its replicate port accepts unauthenticated peers. Missing on older builds. */
   readonly accepts_strangers?: boolean;
-  /** Which entry of the leader it cannot take, and why; null if there is none. */
+  /** Which of the leader's entries the node cannot accept, and why; null if there is none. */
   readonly unreadable?: string | null;
   readonly servers: readonly { readonly id: number; readonly service: string; readonly replicate?: string }[];
   readonly transport: TransportReport;
@@ -35,14 +35,14 @@ export interface NodeReport {
   readonly peers: readonly PeerReport[];
 }
 
-/** What carries the node's messages to the others. */
+/** The node's peer transport. */
 export interface TransportReport {
   readonly kind: string;
-  /** The fingerprint of its cluster key; null where it has none. */
+  /** The fingerprint of the cluster key; null without a key. */
   readonly key: string | null;
 }
 
-/** What a leader knows of another node. */
+/** The leader's view of another node. */
 export interface PeerReport {
   readonly id: number;
   readonly match: number;
@@ -52,7 +52,7 @@ export interface PeerReport {
   readonly active: boolean;
 }
 
-/** The report that `body` holds; null where it is none. */
+/** Parses a status report; null if `body` is not one. */
 export function parseNodeReport(body: Uint8Array): NodeReport | null {
   const status = parseJson(body);
   return isNodeReport(status) ? status : null;

@@ -18,6 +18,6 @@ export interface Operation<T> {
   readonly bytes: number;
   /** Appends exactly one command or query, again for each retry. Throws a {@link ProaError} if it is invalid. */
   encode(writer: ByteWriter): void;
-  /** Reads exactly one result or answer, keeping no view. Throws a `CorruptError`. */
+  /** Decodes exactly one result, and keeps no view of the reader's buffer. Throws a `CorruptError`. */
   decode(reader: ByteReader): T;
 }

@@ -1,14 +1,17 @@
 /**
- * Whether nodes are spoken to by TLS, and as whom. A program that talks to one cluster says it once for all of its requests;
- * a client of the library has its own.
+ * The TLS settings for connections to nodes. A program that uses one cluster sets them process-wide. Each library
+ * client may have its own.
  */
 import type { ProaError } from "../lib/errors.ts";
 import type { ClientMaterial } from "../net/tls/credentials.ts";
 
 export interface Security {
-  /** What a connection to `endpoint` shows and trusts; null for plain HTTP. Rejects with a `ProaError` where files cannot be used. */
+  /**
+   * The certificate and trusted CAs for `endpoint`; null for plain HTTP. Rejects with a `ProaError` if the files are
+   * unusable.
+   */
   materialFor(endpoint: string): ClientMaterial | null | Promise<ClientMaterial | null>;
-  /** Why no connection to `endpoint` comes about, where certificates are the reason; else null. */
+  /** The certificate error that prevents a connection to `endpoint`; null if there is none. */
   explain(endpoint: string): Promise<ProaError | null>;
 }
 
@@ -17,7 +20,7 @@ export const plainHttp: Security = { materialFor: () => null, explain: () => Pro
 
 let ofProcess = plainHttp;
 
-/** What holds where a request does not say otherwise. */
+/** The process-wide default for requests that specify no TLS settings. */
 export function processSecurity(): Security {
   return ofProcess;
 }

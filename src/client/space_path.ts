@@ -1,16 +1,16 @@
-/** Where the service port serves what is about one space: the paths for `default`, behind a prefix that names another. */
+/** Maps the service port's paths for the space `default` to the prefixed paths of other spaces, and back. */
 import { ProaError } from "../lib/errors.ts";
 
 const prefix = "/v1/spaces/";
 
-/** Those that stand outside of `/v1` for the space `default`. */
+/** The per-space paths that are outside `/v1` for the space `default`. */
 const elsewhere: Readonly<Record<string, string>> = { status: "/api/status", readyz: "/readyz", rpc: "/rpc" };
 
-/** What else there is for each space; all other paths are about the node or the whole cluster. */
+/** The remaining per-space paths. All other paths concern the node or the whole cluster. */
 const ofSpaces =
   /^\/v1\/(?=(?:kv|batch|txn|leases|history|watch|events|nodes|settings|snapshot|leader\/transfer|compact)(?:[/?]|$))/;
 
-/** The path, with its query, that means in `space` what `path` means in `default`; null: `default`. */
+/** Converts a path of `default`, with its query, to the equivalent path in `space`. Null means `default`. */
 export function pathInSpace(path: string, space: string | null): string {
   if (space === null || space === "default") return path;
   const start = `${prefix}${encodeURIComponent(space)}/`;
@@ -18,7 +18,7 @@ export function pathInSpace(path: string, space: string | null): string {
   return name === undefined ? path.replace(ofSpaces, start) : `${start}${name}`;
 }
 
-/** The inverse: the space that a path names, undecoded, and what the rest of it means in `default`; null for a path without one. */
+/** The inverse of {@link pathInSpace}: the undecoded space name and the path in `default`; null without a space. */
 export function spaceInPath(path: string): { readonly space: string; readonly path: string } | null {
   const slash = path.startsWith(prefix) ? path.indexOf("/", prefix.length) : -1;
   if (slash === -1) return null;
@@ -29,7 +29,7 @@ export function spaceInPath(path: string): { readonly space: string; readonly pa
   };
 }
 
-/** `error` of the node at `endpoint`; where that does not know any such path, because it knows no spaces, in these words. */
+/** Replaces the "unknown path" error of a node that predates spaces with UPGRADE_NEEDED. Keeps other errors. */
 export function explainedBySpaces(error: ProaError, endpoint: string): ProaError {
   if (error.code !== "INVALID_REQUEST" || !error.message.startsWith(`Cannot serve ${prefix.slice(0, -1)}`))
     return error;

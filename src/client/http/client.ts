@@ -13,24 +13,24 @@ import { explainedBySpaces, pathInSpace } from "../space_path.ts";
 import { parseServerError } from "./server_error.ts";
 
 export interface HttpClientOptions {
-  /** At least one, as `host:port`, in the order in which they are asked. */
+  /** At least one `host:port`. Endpoints are tried in this order. */
   readonly endpoints: readonly string[];
   /** When to give up, on the clock of `performance.now()`. */
   readonly deadline: number;
-  /** The space that requests mean, as far as they are about one; null, and left out: `default`. */
+  /** The space that space-scoped requests address. Null or omitted: `default`. */
   readonly space?: string | null;
   /** Called with one line for each exchange. */
   readonly trace: (line: string) => void;
 }
 
 export interface ClientRequest extends HttpRequest {
-  /** What an error says could not be done, after "Cannot ": "put greeting". */
+  /** The operation's name in error messages, after "Cannot ": "put greeting". */
   readonly doing: string;
-  /** A write that may be sent again when its outcome is unknown: under this id, or one that is made. */
+  /** Marks a write that may be retried after an unknown outcome, under this request id or a generated one. */
   readonly once?: { readonly id: string | undefined };
 }
 
-/** Under which id a write may be sent again: this one; one that is made, where it is left out; null: it is never sent again. */
+/** The request id for retries of a write. Undefined: generate one. Null: never retry after an unknown outcome. */
 export type RequestIdChoice = string | null | undefined;
 
 /** A request and what its attempts have shown so far. */
@@ -44,20 +44,23 @@ interface Sending {
   refusalMs: number | null;
 }
 
-/** How long one endpoint may keep a read from the others, in milliseconds; doubles with each round. */
+/** How long a read waits for one endpoint before it tries the next, in milliseconds; doubles with each round. */
 const readShareMs = 1000;
-/** How long one endpoint may take to say whether it is ready, in milliseconds; doubles with each round. */
+/** The timeout of one readiness probe, in milliseconds; doubles with each round. */
 const probeShareMs = 500;
-/** What is left of the deadline for an answer to travel, at most, in milliseconds. */
+/** The maximum part of the timeout that is reserved for the response to travel back, in milliseconds. */
 const marginMsMax = 50;
 
-/** With less time left than this a write is not sent any more: its outcome would be unknown. Milliseconds. */
+/** A write is not sent with fewer milliseconds left than this, because its outcome would be unknown. */
 const sendMsMin = 2;
 
-/** What is left at least for a write that was refused before: an answer that does not come in time would turn "no" into "unknown". Milliseconds. */
+/**
+ * The minimum time left to retry a rejected write, in milliseconds. A late response would turn "not applied" into
+ * "unknown".
+ */
 const againMsMin = 50;
 
-/** Why a node refuses a write that it has held until its time was over. */
+/** The errors of a write that a node held, waiting for a leader, until its timeout. */
 const waitsForLeader: ReadonlySet<string> = new Set(["NO_LEADER", "TRANSFERRING"]);
 
 /** Errors that are the store's result for a request id. They also settle earlier attempts whose responses were lost. */
@@ -91,7 +94,7 @@ export class HttpClient {
     return this.send(request, request.once === undefined ? "write" : "identified");
   }
 
-  /** Asks all endpoints in parallel. If none responds within `shareMs`, the network may be slow: asks again for longer. */
+  /** Queries all endpoints in parallel. If none responds within `shareMs`, retries with a longer timeout. */
   async askEach(
     endpoints: readonly string[],
     request: HttpRequest,
@@ -113,7 +116,7 @@ export class HttpClient {
     return results;
   }
 
-  /** Asks one endpoint once. Waits longer than `beginWithinMs` if earlier responses have shown a slow network. */
+  /** Sends one request to one endpoint. Waits longer than `beginWithinMs` if the network has been slow. */
   async ask(endpoint: string, asked: HttpRequest, beginWithinMs: number): Promise<Exchange> {
     const request = { ...asked, path: pathInSpace(asked.path, this.options.space ?? null) };
     const startedAt = performance.now();
@@ -129,11 +132,11 @@ export class HttpClient {
     return result;
   }
 
-  /** The error where no endpoint took the request in time: the last refusal, else that the time is over, or that no node is there. */
+  /** The error if no endpoint accepted the request in time: the last rejection, a timeout, or UNREACHABLE. */
   private giveUp({ doing }: ClientRequest, { setbacks, tried, refusal }: Discovery): ProaError {
     if (refusal) {
       const hint = refusal.hint === undefined ? {} : { hint: refusal.hint };
-      const final = [...setbacks.values()].every((setback) => setback.refusal?.code === "REMOVED"); // none will come back
+      const final = [...setbacks.values()].every((setback) => setback.refusal?.code === "REMOVED"); // permanent
       return new ProaError(refusal.code, refusal.message, { ...hint, applied: "no", tried, final });
     }
     const isDeserted = setbacks.size > 0 && [...setbacks.values()].every(({ isAbsent }) => isAbsent);
@@ -240,12 +243,12 @@ function requireRetry(sending: Sending, endpoint: string, failure: Failure): voi
   throw verdict === "fail" && failure.kind === "refused" ? failure.error : unknownOutcome(sending);
 }
 
-/** How a write may be sent again. */
+/** The `once` option of a write with this request id. */
 export function onceOf(requestId: RequestIdChoice): Pick<ClientRequest, "once"> {
   return requestId === null ? {} : { once: { id: requestId } };
 }
 
-/** An id that begins with the index of an answer. */
+/** Generates a request id that begins with the applied index reported by `answer`. */
 function newRequestId(answer: HttpAnswer): string {
   const name = Array.from(crypto.getRandomValues(new Uint8Array(10)), (byte) => byte.toString(16).padStart(2, "0"));
   return `${answer.headers.get("X-Proa-Applied") ?? "0"}-${name.join("")}`;
@@ -261,7 +264,7 @@ function withTimeout(request: ClientRequest, timeoutMs: number): HttpRequest {
   return { ...request, headers: { ...request.headers, "X-Proa-Timeout-Ms": header } };
 }
 
-/** The error that an answer is; null for a success. */
+/** The error in a response; null for a success. */
 function errorOf(answer: HttpAnswer): ProaError | null {
   if (answer.status >= 200 && answer.status < 300) return null;
   const error = parseServerError(answer.body, answer.status);

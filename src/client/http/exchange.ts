@@ -1,4 +1,4 @@
-/** One HTTP request to one endpoint, and all the ways in which it can end, as values. Nothing is tried twice here. */
+/** Sends one HTTP request to one endpoint and returns the outcome as a value. Never retries. */
 import { ProaError } from "../../lib/errors.ts";
 import { fetchOnce } from "../../runtime/fetch_once.ts";
 import { authorizationHeaders, processAuthorization } from "../credentials.ts";
@@ -14,8 +14,8 @@ export interface HttpRequest {
   readonly headers?: Readonly<Record<string, string>>;
   readonly body?: Uint8Array<ArrayBuffer> | string;
   /**
-   * Takes in the body of a successful answer piece by piece, which is then not kept, and not bounded in time: the function
-   * reads on, or rejects with a `ProaError`, which ends the exchange.
+   * Streams the body of a successful response, which is then neither buffered nor subject to the timeout. Rejecting
+   * with a `ProaError` ends the exchange.
    */
   readonly take?: (body: ReadableStream<Uint8Array>, endpoint: string) => Promise<void>;
 }
@@ -28,19 +28,19 @@ export interface HttpAnswer {
 }
 
 export type Exchange =
-  /** A node answered, whatever it said. */
+  /** A node responded, with any status. */
   | { readonly kind: "answered"; readonly answer: HttpAnswer }
-  /** `sent` tells whether a node may have seen the request, `refusal` what is wrong with a certificate. */
+  /** `sent`: whether a node may have received the request. `refusal`: the certificate error, if any. */
   | { readonly kind: "failed"; readonly sent: "no" | "maybe"; readonly reason: string; readonly refusal?: ProaError };
 
 export interface ExchangeLimits {
-  /** How long to wait until the answer begins, in milliseconds. */
+  /** The timeout for the response headers, in milliseconds. */
   readonly beginWithinMs: number;
-  /** How long to wait until the answer is complete, in milliseconds. */
+  /** The timeout for the complete response, in milliseconds. */
   readonly endWithinMs: number;
 }
 
-/** Sends `request` to `endpoint`, once: a write must never be repeated unasked. */
+/** Sends `request` to `endpoint` once. Only the caller may decide to repeat a write. */
 export async function exchange(
   endpoint: string,
   request: HttpRequest,
@@ -88,7 +88,7 @@ export async function exchange(
   }
 }
 
-/** A failed exchange in the terms of discovery. */
+/** Converts a failed exchange to a {@link Setback}. */
 export function setbackOf({ sent, reason, refusal }: Extract<Exchange, { kind: "failed" }>): Setback {
   return refusal === undefined ? { reason, isAbsent: sent === "no" } : { reason, refusal, isPermanent: true };
 }

@@ -1,17 +1,17 @@
 /**
- * What a failed `fetchOnce` says about the request: the one place that knows how `fetch` on Bun and `node:http` on Deno
- * word it. When in doubt the request may have been sent, because a write that is taken for unsent is written twice.
+ * Classifies the errors of `fetchOnce`, which differ between `fetch` on Bun and `node:http` on Deno. An ambiguous error
+ * counts as possibly sent, because a write that is wrongly considered unsent would be applied twice.
  */
 
 export interface FetchFailure {
   /** Whether the server may have seen the request. */
   readonly sent: "no" | "maybe";
-  /** A few words for people. */
+  /** A short human-readable description. */
   readonly reason: string;
 }
 
 /**
- * The codes for what goes wrong before a connection stands. EHOSTUNREACH and ENETUNREACH are not among them: the
+ * The codes of errors that occur before a connection is established. EHOSTUNREACH and ENETUNREACH are excluded: the
  * kernel also raises them on a connection that carried the request and then lost its route.
  */
 const reasonOfUnsentCode: Readonly<Record<string, string>> = {
@@ -23,17 +23,17 @@ const reasonOfUnsentCode: Readonly<Record<string, string>> = {
   FailedToOpenSocket: "no connection",
 };
 
-/** The codes for a certificate of the server that this end refuses, which it does before it sends a request. */
+/** The codes for a rejected server certificate. The client verifies the certificate before it sends the request. */
 const certificateCode = /^(?:CERT_|UNABLE_TO_|SELF_SIGNED_|DEPTH_ZERO_|ERR_TLS_CERT_|INVALID_|HOSTNAME_MISMATCH)/;
 
-/** Whether a connection failed so that a certificate may be the reason. */
+/** Whether a certificate may have caused this connection failure. */
 export function mayBeCertificate(error: unknown): boolean {
   if (!(error instanceof Error) || error.name === "AbortError" || error.name === "TimeoutError") return false;
   const code = codeOf(error);
   return code === "FailedToOpenSocket" || reasonOfUnsentCode[code] === undefined;
 }
 
-/** Classifies what `fetchOnce`, or reading the body of its answer, has thrown. */
+/** Classifies an error thrown by `fetchOnce` or while reading the response body. */
 export function classifyFetchFailure(error: unknown): FetchFailure {
   if (!(error instanceof Error)) return { sent: "maybe", reason: String(error) };
   if (error.name === "AbortError" || error.name === "TimeoutError") return { sent: "maybe", reason: "no response" };

@@ -1,4 +1,4 @@
-/** Keys and values over HTTP: which request does what, and what its answer holds (docs/reference/http.md). */
+/** The HTTP requests for keys and values, and the parsing of their responses (docs/reference/http.md). */
 import { isRecord } from "../../lib/json.ts";
 import { prefixEnd } from "../../lib/key_order.ts";
 import { percentEncode, shownKey } from "../keys/key_text.ts";
@@ -7,17 +7,17 @@ import { jsonAnswer, malformed, numberField, numberHeader } from "./answer_field
 import { onceOf } from "./client.ts";
 import type { ClientRequest, HttpClient, RequestIdChoice } from "./client.ts";
 
-/** When a write may take effect; null for always. */
+/** The precondition of a write; null for an unconditional write. */
 export type Condition = { readonly kind: "absent" } | { readonly kind: "revision"; readonly revision: number } | null;
 
-/** The lease of a key: one that exists, or one that is granted with the put for a time; null: none. */
+/** The lease of a put: an existing lease, a new lease with this TTL, or null for none. */
 export type Hanging =
   { readonly kind: "lease"; readonly id: number } | { readonly kind: "ttl"; readonly ttl: string } | null;
 
 export interface PutAnswer {
   readonly revision: number;
   readonly mod_revision: number;
-  /** The lease that was granted with it. */
+  /** The lease that was granted with the put. */
   readonly lease?: number;
 }
 
@@ -29,7 +29,7 @@ export interface KeyRange {
 
 export interface ReadValue {
   readonly value: Uint8Array;
-  /** What the headers tell: the revisions of the key and of the store. */
+  /** The key's metadata and the store's revision, from the response headers. */
   readonly facts: {
     readonly create_revision: number;
     readonly mod_revision: number;
@@ -128,13 +128,13 @@ export function deleteRange(
 
 export interface ListPage {
   readonly revision: number;
-  /** As the server wrote them: fields of JSON. */
+  /** The JSON objects as the server sent them. */
   readonly kvs: readonly Readonly<Record<string, unknown>>[];
-  /** Percent-encoded start of the page that follows; null on the last one. */
+  /** The percent-encoded start key of the next page; null on the last page. */
   readonly next: string | null;
 }
 
-/** One page of a listing: at most `limit` keys, and as many as the server puts into one answer. */
+/** Reads one page of a range: at most `limit` keys, and no more than fit in one response. */
 export async function listKeys(
   client: HttpClient,
   request: {
@@ -142,7 +142,7 @@ export async function listKeys(
     readonly limit: number | null;
     readonly keysOnly: boolean;
     readonly consistency: Consistency;
-    /** At which to read; null: the newest. */
+    /** The revision to read at; null for the current revision. */
     readonly revision: number | null;
   },
 ): Promise<ListPage> {
@@ -161,9 +161,9 @@ export async function listKeys(
 export interface HistoryPage {
   readonly revision: number;
   readonly compacted_revision: number;
-  /** As the server wrote them, the newest first: fields of JSON. */
+  /** The JSON objects as the server sent them, newest first. */
   readonly versions: readonly Readonly<Record<string, unknown>>[];
-  /** Where the page that follows begins; null on the last one. */
+  /** The `below` parameter for the next page; null on the last page. */
   readonly below: number | null;
 }
 
@@ -194,16 +194,16 @@ export async function keyHistory(
 }
 
 export interface TxnOutcome {
-  /** Whether every comparison held, so that `then` was done. */
+  /** Whether all comparisons held, so that the `then` branch ran. */
   readonly succeeded: boolean;
   readonly revision: number;
-  /** As the server wrote them, one for each operation: fields of JSON. */
+  /** One JSON object for each operation, as the server sent it. */
   readonly results: readonly Readonly<Record<string, unknown>>[];
 }
 
 /**
- * Runs the transaction that `json` describes. Throws OUTCOME_UNKNOWN. With a `fingerprint`, in ASCII, it is the same request as an
- * earlier one with the same id and fingerprint, whatever it compares and writes.
+ * Runs the transaction that `json` describes. Throws OUTCOME_UNKNOWN. Requests with the same id and `fingerprint`
+ * (ASCII) count as the same request, even if their comparisons and writes differ.
  */
 export async function runTxn(
   client: HttpClient,
@@ -252,7 +252,7 @@ function revisionQuery(revision: number | null): string {
   return revision === null ? "" : `&revision=${revision}`;
 }
 
-/** In the query, because a URL parser folds a path that ends in the key `..`. */
+/** The key goes in the query, because URL parsers normalize a path that ends in the key `..`. */
 function keyPath(key: Uint8Array): string {
   return `/v1/kv?key=${percentEncode(key)}`;
 }

@@ -1,4 +1,4 @@
-/** Leases over HTTP: which request does what, and what its answer holds (docs/reference/http.md). */
+/** The HTTP requests for leases, and the parsing of their responses (docs/reference/http.md). */
 import { isRecord } from "../../lib/json.ts";
 import { percentDecode } from "../keys/key_text.ts";
 import { jsonAnswer, malformed, numberField } from "./answer_fields.ts";
@@ -7,14 +7,14 @@ import type { HttpClient, RequestIdChoice } from "./client.ts";
 import type { HttpAnswer } from "./exchange.ts";
 import type { Deletion } from "./kv_requests.ts";
 
-/** As a grant or a renewal answers it. */
+/** The response to a grant or a renewal. */
 export interface Granted {
   readonly id: number;
   readonly ttl_ms: number;
   readonly revision: number;
 }
 
-/** What the leader knows of a lease. */
+/** The leader's view of a lease. */
 export interface LeaseFacts {
   readonly id: number;
   readonly ttl_ms: number;
@@ -27,18 +27,18 @@ export interface LeaseFacts {
 export interface LeasePage {
   readonly revision: number;
   readonly lease: LeaseFacts;
-  /** As the server wrote them: fields of JSON. */
+  /** The JSON objects as the server sent them. */
   readonly keys: readonly Readonly<Record<string, unknown>>[];
-  /** The start of the page that follows; null on the last one. */
+  /** The start key of the next page; null on the last page. */
   readonly next: Uint8Array | null;
 }
 
 export interface LeasesPage {
   readonly revision: number;
-  /** How many there are. */
+  /** The total number of leases. */
   readonly count: number;
   readonly leases: readonly LeaseFacts[];
-  /** Behind which grant the page that follows begins; null on the last one. */
+  /** The `after` parameter for the next page; null on the last page. */
   readonly next: number | null;
 }
 
@@ -59,7 +59,7 @@ export async function grantLease(
   return grantedOf(answer);
 }
 
-/** Ends a lease. Throws LEASE_NOT_FOUND, OUTCOME_UNKNOWN. */
+/** Revokes a lease. Throws LEASE_NOT_FOUND, OUTCOME_UNKNOWN. */
 export async function revokeLease(
   client: HttpClient,
   { id, requestId }: { readonly id: number; readonly requestId: RequestIdChoice },

@@ -8,10 +8,10 @@ import { exchange, setbackOf } from "./exchange.ts";
 import { explainedBySpaces, pathInSpace } from "../space_path.ts";
 import { parseServerError } from "./server_error.ts";
 
-/** What a client shows of itself. */
+/** The client's TLS settings, credentials and space. */
 interface Asking {
   readonly security: Security;
-  /** Default: as all requests of this process. */
+  /** Default: the process-wide `Authorization` header. */
   readonly authorization?: string | null | undefined;
   readonly space?: string | null | undefined;
 }

@@ -1,9 +1,9 @@
-/** The error object of the service port (docs/reference/http.md), read from unchecked bytes. */
+/** Parses the error object of the service port (docs/reference/http.md) from untrusted bytes. */
 import { exitOfCode, ProaError } from "../../lib/errors.ts";
 import type { Applied, ErrorCode } from "../../lib/errors.ts";
 import { isRecord, parseJson } from "../../lib/json.ts";
 
-/** The error that `body` holds, for an answer with `status`; null where it holds none. */
+/** The error in the `body` of a response with `status`; null if the body is not an error object. */
 export function parseServerError(body: Uint8Array, status: number): ProaError | null {
   const parsed = parseJson(body);
   const error = isRecord(parsed) ? parsed["error"] : null;

@@ -1,12 +1,12 @@
-/** Server-sent events as they come in the body of an answer. */
+/** Parses server-sent events from a response body. */
 
 export interface ServerEvent {
-  /** What kind it is; `message` where it does not say. */
+  /** The event type. Default: `message`. */
   readonly event: string;
   readonly data: string;
 }
 
-/** Calls `take` with each event that is whole; comments, by which a server shows that it is there, are none. Ends where the stream does. */
+/** Calls `take` with each complete event until the stream ends. Skips comments, which servers send as keep-alives. */
 export async function readServerEvents(
   body: ReadableStream<Uint8Array>,
   take: (event: ServerEvent) => void,

@@ -7,7 +7,7 @@ export async function readSettings(client: HttpClient): Promise<Readonly<Record<
   return jsonAnswer(await client.read({ method: "GET", path: "/v1/settings", doing: "read the settings" }));
 }
 
-/** Changes settings, and returns all of them as they are then. Throws OUTCOME_UNKNOWN. */
+/** Changes settings, and returns all settings after the change. Throws OUTCOME_UNKNOWN. */
 export async function changeSettings(
   client: HttpClient,
   settings: Readonly<Record<string, number | string>>,

@@ -4,12 +4,12 @@ import type { HttpClient } from "./client.ts";
 
 export type Json = Readonly<Record<string, unknown>>;
 
-/** Reads what is at `path`. */
+/** Reads the JSON object at `path`. */
 export async function readRules(client: HttpClient, path: string, doing: string): Promise<Json> {
   return jsonAnswer(await client.read({ method: "GET", path, doing }));
 }
 
-/** Changes something. Throws OUTCOME_UNKNOWN where no answer comes. */
+/** Changes users, roles or enforcement. Throws OUTCOME_UNKNOWN if no response arrives. */
 export async function changeRules(
   client: HttpClient,
   {

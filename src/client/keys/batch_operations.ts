@@ -15,7 +15,7 @@ const invalid = invalidRequestTo(
   'for example {"op":"put","key":"a","value":"1"}, {"op":"get","key":"a"}, {"op":"del","key":"a"}',
 );
 
-/** What came of one operation: the fields that it tells, or the error that the same request alone would end with. */
+/** The result of one operation: its fields, or the error that the same request would get outside a batch. */
 export type BatchResult =
   | { readonly ok: true; readonly fields: Readonly<Record<string, unknown>> }
   | { readonly ok: false; readonly error: ProaError };
@@ -25,7 +25,7 @@ export function resultJson(result: BatchResult): Readonly<Record<string, unknown
   return result.ok ? { ok: true, ...result.fields } : { ok: false, ...result.error.toJSON() };
 }
 
-/** What each operation may have beside `op`; a name stands for itself and, where it is bytes, for `name_b64`. */
+/** The fields that each operation accepts besides `op`. A field of bytes also has a `name_b64` form. */
 export const fieldsOfOp: Readonly<Record<string, readonly string[]>> = {
   put: ["key", "key_b64", "value", "value_b64", "if_rev", "if_absent", "lease", "ttl"],
   get: ["key", "key_b64"],
@@ -34,7 +34,7 @@ export const fieldsOfOp: Readonly<Record<string, readonly string[]>> = {
 
 const latest = { consistency: "linearizable", revision: null } as const;
 
-/** The operation that `value` describes. Throws INVALID_REQUEST or TOO_LARGE for what no node would take. */
+/** Parses one operation. Throws INVALID_REQUEST or TOO_LARGE if every node would reject it. */
 export function batchOperation(value: unknown): Operation<BatchResult> {
   if (!isRecord(value)) throw invalid("an operation must be an object");
   const { op } = value;
@@ -77,7 +77,7 @@ function putOf(fields: Fields): Operation<BatchResult> {
   );
 }
 
-/** The lease that a put attaches its key to; null where none is named. Throws INVALID_REQUEST. */
+/** The lease that a put attaches its key to; null if none is given. Throws INVALID_REQUEST. */
 export function leaseField({ lease }: Fields): number | null {
   if (lease === undefined) return null;
   if (typeof lease === "number" && Number.isSafeInteger(lease) && lease > 0) return lease;
@@ -104,7 +104,7 @@ function deletionOf(fields: Fields): Operation<BatchResult> {
   return mapped(deleteRangeOperation(range), result);
 }
 
-/** The range that `fields` name. Null where neither prefix nor start nor end is given. */
+/** The range that `fields` specify; null if none of prefix, start and end is given. */
 export function rangeOf(fields: Fields): KeyRange | null {
   const prefix = optionalBytes(fields, "prefix");
   const start = optionalBytes(fields, "start");
@@ -123,14 +123,14 @@ function revisionField({ if_rev: revision }: Fields): number | null {
   throw invalid(`if_rev is ${JSON.stringify(revision)}, not a revision`);
 }
 
-/** The bytes named `name`. Throws INVALID_REQUEST. */
+/** The required bytes field `name`. Throws INVALID_REQUEST. */
 export function neededBytes(fields: Fields, name: string): Uint8Array {
   const bytes = optionalBytes(fields, name);
   if (bytes === null) throw invalid(`${name} is missing`);
   return bytes;
 }
 
-/** The bytes named `name`, as text or in base64; null where they are not given. Throws INVALID_REQUEST. */
+/** The bytes field `name`, given as text or in base64; null if it is absent. Throws INVALID_REQUEST. */
 export function optionalBytes(fields: Fields, name: string): Uint8Array | null {
   const [text, base64] = [fields[name], fields[`${name}_b64`]];
   if (text === undefined && base64 === undefined) return null;

@@ -3,7 +3,7 @@
 const utf8Encoder = new TextEncoder();
 const utf8Decoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 
-/** Every byte outside `A-Z a-z 0-9 _ ~ -` as `%XX`; dots too, because URL parsers fold segments of dots. */
+/** Encodes every byte outside `A-Z a-z 0-9 _ ~ -` as `%XX`, including dots: URL parsers normalize dot segments. */
 export function percentEncode(bytes: Uint8Array): string {
   let text = "";
   for (const byte of bytes) {
@@ -13,7 +13,10 @@ export function percentEncode(bytes: Uint8Array): string {
   return text;
 }
 
-/** The inverse of {@link percentEncode}; what is not encoded stands for itself. Null where a `%` is not followed by two hexadecimal digits. */
+/**
+ * The inverse of {@link percentEncode}. Unencoded characters are kept. Returns null if a `%` is not followed by two
+ * hexadecimal digits.
+ */
 export function percentDecode(text: string): Uint8Array<ArrayBuffer> | null {
   const source = utf8Encoder.encode(text);
   let end = 0;
@@ -25,25 +28,25 @@ export function percentDecode(text: string): Uint8Array<ArrayBuffer> | null {
       byte = Number.parseInt(digits, 16);
       at += 2;
     }
-    source[end++] = byte; // never ahead of what is still to be read
+    source[end++] = byte; // in place: writing never overtakes reading
   }
   return source.subarray(0, end);
 }
 
-/** The bytes of hexadecimal digits; null for anything else. */
+/** Decodes hexadecimal digits; null for invalid input. */
 export function hexDecode(text: string): Uint8Array<ArrayBuffer> | null {
   if (!/^(?:[0-9A-Fa-f]{2})*$/.test(text)) return null;
   return Uint8Array.from({ length: text.length / 2 }, (_, at) => Number.parseInt(text.slice(2 * at, 2 * at + 2), 16));
 }
 
-/** The bytes of base64, also without padding, broken into lines, or in the alphabet for URLs; null for anything else. */
+/** Decodes base64, also unpadded, line-wrapped or URL-safe; null for invalid input. */
 export function base64Decode(text: string): Uint8Array<ArrayBuffer> | null {
   const plain = /[\s_-]/.test(text) ? text.replace(/\s+/g, "").replaceAll("-", "+").replaceAll("_", "/") : text;
   if (!/^(?:[A-Za-z0-9+/]{4})*(?:[A-Za-z0-9+/]{2}(?:==)?|[A-Za-z0-9+/]{3}=?)?$/.test(plain)) return null;
   return Uint8Array.from(atob(plain), (character) => character.charCodeAt(0));
 }
 
-/** The text that is valid UTF-8; null for other bytes. A byte order mark is kept. */
+/** Decodes UTF-8; null for invalid input. A byte order mark is kept. */
 export function utf8Text(bytes: Uint8Array): string | null {
   try {
     return utf8Decoder.decode(bytes);
@@ -59,12 +62,12 @@ export function jsonBytes(name: string, bytes: Uint8Array): Readonly<Record<stri
   return { [`${name}_b64`]: Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength).toString("base64") };
 }
 
-/** Whether `text` has half a surrogate pair, as `"\ud800"` does in JSON. It has no bytes, and encoders turn each into U+FFFD. */
+/** Whether `text` has an unpaired surrogate, such as `"\ud800"`. It has no UTF-8 form: encoders write U+FFFD. */
 export function isHalfText(text: string): boolean {
   return !text.isWellFormed();
 }
 
-/** The bytes of what {@link jsonBytes} wrote; null where `record` has neither property, or one that has no bytes. */
+/** The inverse of {@link jsonBytes}; null if `record` has neither property, or if its value cannot be decoded. */
 export function bytesOfJson(name: string, record: Readonly<Record<string, unknown>>): Uint8Array<ArrayBuffer> | null {
   const text = record[name];
   if (typeof text === "string") return isHalfText(text) ? null : utf8Encoder.encode(text);
@@ -72,7 +75,7 @@ export function bytesOfJson(name: string, record: Readonly<Record<string, unknow
   return typeof base64 === "string" ? base64Decode(base64) : null;
 }
 
-/** A key inside a message: as it is where it is short and plain, else percent-encoded, and not all of it. */
+/** Formats a key for a message: verbatim if it is short printable ASCII, otherwise percent-encoded and truncated. */
 export function shownKey(key: Uint8Array): string {
   const text = utf8Text(key.subarray(0, 65));
   return text !== null && /^[\x21-\x7e]{1,64}$/.test(text) ? text : percentEncode(key.subarray(0, 64));

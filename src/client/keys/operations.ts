@@ -34,7 +34,7 @@ import { KeyValue } from "./key_value.ts";
 
 /** Bytes of a command or query besides keys and values, roughly. */
 const overheadBytes = 32;
-/** What a query counts for: its answer, more than itself, is what takes room. */
+/** The estimated size of a query, which is dominated by its response. */
 const getBytes = 256;
 const rangeBytes = 64 * 1024;
 
@@ -134,7 +134,7 @@ export interface HistoryPage {
   readonly below: number | null;
 }
 
-/** `query` with its limits checked. */
+/** Reads one page of a key's versions. Rejects an invalid key before sending. */
 export function historyOperation(query: Omit<HistoryQuery, "kind">, consistency: Consistency): Operation<HistoryPage> {
   const { key } = query;
   check(keyProblem("read the history", key.length));
@@ -172,7 +172,7 @@ function checkRange(action: string, { start, end }: KeyRange): void {
   check(boundProblem(action, "start", start.length) ?? boundProblem(action, "end", end?.length ?? 0));
 }
 
-/** What no node would take is refused before it travels. */
+/** Rejects locally a request that every node would reject. */
 function check(problem: Refused | null): void {
   if (problem !== null) throw new NotAppliedError(problem.code, problem.message);
 }

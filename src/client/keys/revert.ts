@@ -45,8 +45,8 @@ export async function* differences(
 }
 
 /**
- * Gives each key its state `before`, if it is still in its state `after`. Keys are written in transactions: one revision
- * for each key would push the revision that is being read out of the history.
+ * Restores each key to `before`, if it is still in the state `after`. Keys are written in transactions, because one
+ * revision for each key would push the revision that is being read out of the history.
  */
 export async function* revert(
   client: Client,

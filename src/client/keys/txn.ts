@@ -105,7 +105,7 @@ export function txnOperation(txn: Txn): Operation<TxnOutcome> {
   };
 }
 
-/** A step as its command or query, which also knows how to read the answer. */
+/** A step and its command or query, which also decodes the result. */
 type Step =
   | { readonly kind: "get"; readonly operation: Operation<KeyValue | null> }
   | { readonly kind: "range"; readonly operation: Operation<RangePage> }

@@ -20,7 +20,7 @@ interface Increment {
 
 type Sum = PromiseSettledResult<number | bigint>;
 
-/** Increments that wait for their turn, and are then written together. */
+/** Queued increments that are written together. */
 interface Burst {
   readonly increments: Increment[];
   readonly sums: Promise<readonly Sum[]>;

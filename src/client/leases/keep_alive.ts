@@ -1,4 +1,4 @@
-/** Renews one lease until it is stopped. Where renewals fail, it reports the lease as lost before the store can end it. */
+/** Renews one lease until stopped. If renewals fail, reports the lease as lost before the store can expire it. */
 import type { Timers } from "../../lib/deadlines.ts";
 import { ProaError } from "../../lib/errors.ts";
 import type { LeaseValidity } from "./validity.ts";
@@ -6,15 +6,18 @@ import type { LeaseValidity } from "./validity.ts";
 export interface KeepAliveOptions {
   readonly validity: LeaseValidity;
   readonly timers: Timers;
-  /** Renews the lease within `timeoutMs`, or rejects: with LEASE_NOT_FOUND where it has ended, with NO_SPACE where its space has. */
+  /**
+   * Renews the lease within `timeoutMs`. Rejects with LEASE_NOT_FOUND if the lease has ended, and with NO_SPACE if its
+   * space was removed.
+   */
   renew(timeoutMs: number): Promise<unknown>;
   /** Called after each confirmed renewal. */
   onRenewed(): void;
-  /** Called once, and nothing after it. `reason` follows a colon. */
+  /** Called at most once, as the last callback. `reason` is worded to follow a colon. */
   onLost(reason: string): void;
 }
 
-/** The pause after a refused renewal, as a fraction of the time to live. */
+/** The pause after a failed renewal, as a fraction of the TTL. */
 const pauseShare = 1 / 20;
 
 export class KeepAlive {
@@ -25,7 +28,7 @@ export class KeepAlive {
   /** Why the cluster denied a renewal since the last confirmed one, such as an expired token; empty if it did not. */
   private denial = "";
 
-  /** The lease was granted, as `validity` says. */
+  /** Starts renewing a lease that has already been granted. */
   constructor(options: KeepAliveOptions) {
     this.options = options;
     this.watchForLoss();
@@ -39,7 +42,7 @@ export class KeepAlive {
     this.cancelLoss?.();
   }
 
-  /** Whether the lease is still valid; reports it as lost if it is not. Timers are late in a process that was suspended. */
+  /** Whether the lease is still valid. If not, reports it as lost: timers fire late in a suspended process. */
   check(): boolean {
     const { timers, validity } = this.options;
     const now = timers.now();
@@ -88,7 +91,7 @@ export class KeepAlive {
     if (this.ended) return;
     this.denial = "";
     validity.confirm(sentAt);
-    if (!this.check()) return; // the answer waited while this process was suspended
+    if (!this.check()) return; // the response was delayed while this process was suspended
     this.watchForLoss();
     this.options.onRenewed();
     this.renewAt(validity.renewAt);

@@ -71,7 +71,10 @@ export class Lock {
   }
 }
 
-/** Waits for the lock `name`. Rejects with a {@link NotAppliedError}, with WAIT_TIMEOUT when the time is over, and with the reason of the signal. */
+/**
+ * Waits for the lock `name`. Rejects with a {@link NotAppliedError} (WAIT_TIMEOUT on timeout), or with the signal's
+ * reason.
+ */
 export async function takeLock(name: string, options: LockOptions, ports: LockPorts): Promise<Lock> {
   const { ttlMs = ttlMsDefault, holders = 1, value = "", onRenewed } = options;
   const prefix = lockKeyPrefix(name);

@@ -1,6 +1,6 @@
 /**
- * The queue of a lock: keys under its name, each on a lease that its owner keeps alive, in the order in which they were
- * created. The first of them hold the lock; every other owner watches for a key before its own to go.
+ * The queue of a lock: keys under the lock's prefix, ordered by creation, each on a lease that its owner renews. The
+ * first keys hold the lock. Every other owner watches for the deletion of an earlier key.
  */
 import { ProaError } from "../../lib/errors.ts";
 import { passingCodes } from "../call_errors.ts";
@@ -18,7 +18,7 @@ import { grantOperation, renewOperation, revokeOperation } from "./operations.ts
 import { LeaseValidity } from "./validity.ts";
 import type { WaitLimit } from "./wait_limit.ts";
 
-/** The client, as a lock uses it. */
+/** The client methods that a lock uses. */
 export interface LockClient extends OperationRunner {
   range(selection: Selection, options: RangeOptions): Promise<RangePage>;
   scan(selection: Selection, options: RangeOptions): AsyncGenerator<KeyValue, void, void>;
@@ -37,7 +37,7 @@ export interface LockPorts {
 /** A release gets the client's timeout, up to a third of the TTL, but at least this. Then the lock ends with its lease. */
 const releaseMsMin = 2000;
 
-/** A place in the queue of a lock: a key on a lease that is kept alive. */
+/** An entry in the queue of a lock: a key on a lease that is renewed automatically. */
 export class Place {
   readonly key: string;
   readonly validity: LeaseValidity;
@@ -77,7 +77,7 @@ export class Place {
     this.closing = closing;
   }
 
-  /** Takes a place at the end of the queue. Null where that took so long that its lease has already ended. */
+  /** Joins the end of the queue. Returns null if that took so long that the lease has already expired. */
   static async take(
     wanted: { readonly prefix: string; readonly ttlMs: number; readonly value: Bytes; readonly name: string },
     ports: LockPorts & { readonly limit: WaitLimit },
@@ -115,7 +115,7 @@ export class Place {
     if (this.lost.aborted) throw this.lost.reason;
   }
 
-  /** Resolves to true when the lock is held, and to false when the place was lost. Rejects when the limit is reached. */
+  /** Resolves to true when the lock is held, and to false if the queue entry was lost. Rejects at the limit. */
   async waitForTurn(
     { prefix, holders }: { readonly prefix: string; readonly holders: number },
     limit: WaitLimit,
@@ -127,7 +127,7 @@ export class Place {
         if (!queue.some(({ keyText }) => keyText === this.key)) break; // its lease has ended
         const before = queue.filter(({ createRevision }) => createRevision < this.token);
         if (before.length < holders) return !this.lost.aborted;
-        // With several holders any of them may release first; a single one is followed in the order of the queue.
+        // With several holders, any of them may release first. With one, it is enough to watch the predecessor.
         const watched = holders === 1 ? { key: lastOf(before).key } : { prefix };
         const changes = this.client.watch(watched, { from: revision + 1, only: "delete", signal });
         for await (const { events } of changes) if (events.length > 0) break;
@@ -142,7 +142,7 @@ export class Place {
     return false;
   }
 
-  /** All places, as they were at one revision. */
+  /** All queue entries at one revision. */
   private async queue(prefix: string, signal: AbortSignal): Promise<{ queue: readonly KeyValue[]; revision: number }> {
     const timeoutMs = Math.max(1, this.validity.lostAt - this.clock.now());
     const first = await this.client.range({ prefix }, { keysOnly: true, signal, timeoutMs });
@@ -173,13 +173,13 @@ export class Place {
     return this.left;
   }
 
-  /** As {@link leave}; where that fails, the place ends with its lease. */
+  /** Like {@link leave}, but ignores failure: the entry then expires with its lease. */
   private abandon(): Promise<void> {
     return this.leave().catch(() => undefined);
   }
 }
 
-/** Whether to take another place and try again: if no node answers, taking it fails soon enough. */
+/** Whether to rejoin the queue and retry. If no node responds, rejoining fails soon enough. */
 function isPassing(error: unknown): boolean {
   if (!(error instanceof NotAppliedError)) return false;
   return passingCodes.has(error.code) || error.code === "UNREACHABLE" || error.code === "COMPACTED";

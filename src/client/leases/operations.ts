@@ -1,4 +1,4 @@
-/** The commands and queries about leases of the client library: what each sends, and what its answer holds. */
+/** Encodes the client library's lease commands and queries, and decodes their responses. */
 import {
   leaseError,
   readGranted,
@@ -24,22 +24,22 @@ import { NotAppliedError } from "../outcomes.ts";
 
 const leaseBytes = 64;
 
-/** What a question counts for: its answer, more than itself, is what takes room. */
+/** The estimated size of a query, which is dominated by its response. */
 const answerBytes = 64 * 1024;
 
-/** A new lease that lasts so long unless it is renewed; id 0: the store chooses one. */
+/** Grants a lease with this TTL. With id 0, the store chooses the id. */
 export function grantOperation(ttlMs: number, id = 0): Operation<GrantedLease> {
   const problem = ttlProblem("grant a lease", ttlMs);
   if (problem !== null) throw new NotAppliedError(problem.code, problem.message);
   return leaseOperation("grant a lease", { kind: "grant", id, ttlMs }, readGranted);
 }
 
-/** Its time begins anew. The error is LEASE_NOT_FOUND where there is none. */
+/** Resets the lease's TTL. Fails with LEASE_NOT_FOUND if the lease does not exist. */
 export function renewOperation(id: number): Operation<GrantedLease> {
   return leaseOperation(`renew lease ${id}`, { kind: "renew", id }, readGranted);
 }
 
-/** Ends it, and deletes its keys in one revision. The error is LEASE_NOT_FOUND where there is none. */
+/** Revokes the lease and deletes its keys in one revision. Fails with LEASE_NOT_FOUND if it does not exist. */
 export function revokeOperation(id: number): Operation<CommandResult> {
   return leaseOperation(`revoke lease ${id}`, { kind: "revoke", id }, (result) => result);
 }

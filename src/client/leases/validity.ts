@@ -1,7 +1,7 @@
 /**
- * How long the owner of a lease can rely on it, by its own monotonic clock. The store counts from when it applies a grant or
- * renewal, the owner from when it sent that, which is earlier. So the owner stops before the lease ends, as long as the two
- * clocks differ in speed by less than a tenth. Pure arithmetic: no requests, no timers.
+ * How long the owner of a lease can rely on it, by the owner's monotonic clock. The store counts from when it applies a
+ * grant or renewal. The owner counts from when it sent the request, which is earlier. The owner therefore stops before
+ * the lease ends, provided that the clock rates differ by less than 10%. Uses no requests or timers.
  */
 
 /** When the next renewal is sent, as a fraction of the time to live, like the two below. */
@@ -22,7 +22,7 @@ export class LeaseValidity {
     this.confirmedAt = sentAt;
   }
 
-  /** Takes in that the renewal sent at `sentAt` was confirmed. Confirmations may come in any order. */
+  /** Records that the renewal sent at `sentAt` was confirmed. Confirmations may arrive in any order. */
   confirm(sentAt: number): void {
     this.confirmedAt = Math.max(this.confirmedAt, sentAt);
   }

@@ -1,10 +1,10 @@
-/** How long a call waits for a lock that others hold, and what it rejects with when that time is over. */
+/** The timeout of a call that waits for a lock, and the error that the call rejects with. */
 import type { CallOptions } from "../calls.ts";
 import { invalidCall, NotAppliedError, UnknownOutcomeError } from "../outcomes.ts";
 import type { ClientClock } from "../rpc/router.ts";
 
 export class WaitLimit {
-  /** Ends the wait for a lock that others hold. */
+  /** Aborted when the wait times out or the caller aborts it. */
   readonly signal: AbortSignal;
   private readonly clock: ClientClock;
   private readonly deadline: number;
@@ -29,14 +29,14 @@ export class WaitLimit {
           });
   }
 
-  /** For calls while it waits: where no node answers until the time is over, they say so. */
+  /** Options for requests during the wait. They time out themselves, so that an unreachable cluster is reported. */
   get call(): CallOptions {
     const remainingMs = this.deadline - this.clock.now();
     if (remainingMs === Infinity) return { signal: this.given };
     return { signal: this.given, timeoutMs: Math.max(1, remainingMs) };
   }
 
-  /** Why no place in the queue was taken. One that may exist after all does no harm, because it ends with its lease. */
+  /** The error for a failure to join the queue. An entry that was created anyway expires with its lease. */
   reasonFor(error: unknown): unknown {
     if (this.given?.aborted === true) return this.given.reason;
     if (!(error instanceof UnknownOutcomeError)) return error;

@@ -1,6 +1,6 @@
 /**
- * One connection to the `/rpc` of one node: many requests in flight, answered in any order. It never sends a request
- * twice, and always knows whether one may have left: that is what decides between "not applied" and "unknown" (rule C2).
+ * One connection to a node's `/rpc`, with many requests in flight and responses in any order. It never resends a
+ * request, and tracks whether each may have been sent, which separates "not applied" from "unknown" (rule C2).
  */
 import { ByteWriter } from "../../lib/byte_writer.ts";
 import { Deadlines } from "../../lib/deadlines.ts";
@@ -22,28 +22,28 @@ const open = 1;
 
 /** How a request on a connection can end. */
 export type RpcOutcome =
-  /** The node did it; `response.body` holds the results or answers. */
+  /** The node executed the request; `response.body` holds the results. */
   | { readonly kind: "done"; readonly response: RpcResponse }
-  /** The node says why not; `response.status` is not "ok". */
+  /** The node returned an error; `response.status` is not "ok". */
   | { readonly kind: "refused"; readonly response: RpcResponse; readonly error: ProaError }
-  /** It never left: it is not applied, and may be tried again elsewhere. */
+  /** The request was never sent, so it is not applied and may be retried elsewhere. */
   | { readonly kind: "notSent"; readonly reason: string }
-  /** It was sent and nothing came back: it may or may not be applied. */
+  /** The request was sent and no response arrived, so it may or may not be applied. */
   | { readonly kind: "lost"; readonly reason: string };
 
 export interface RpcConnectionOptions {
   /** `host:port` of a service port. */
   readonly endpoint: string;
   readonly timers: Timers;
-  /** How long the connection may take to open before what waits for it counts as not sent. Milliseconds. */
+  /** The connect timeout in milliseconds. When it expires, waiting requests count as not sent. */
   readonly connectTimeoutMs: number;
-  /** Default: as this process speaks to nodes. */
+  /** Default: the process-wide TLS settings. */
   readonly security?: Security;
-  /** What the connection says of its client, as `Authorization`; null: nothing. Default: as all requests of this process. */
+  /** The `Authorization` header; null sends none. Default: the process-wide header. */
   readonly authorization?: string | null;
   /** Extra headers for each handshake. */
   readonly headers?: () => Readonly<Record<string, string>>;
-  /** The space that requests mean, which say group 0; null, and left out: `default`. */
+  /** The space that requests for group 0 address. Null or omitted: `default`. */
   readonly space?: string | null | undefined;
 }
 
@@ -60,10 +60,10 @@ export class RpcConnection {
   private readonly options: RpcConnectionOptions;
   private readonly deadlines: Deadlines<Call>;
   private readonly writer = new ByteWriter(64 * 1024);
-  /** Everything that is not answered, in the order of the requests. */
+  /** The requests that await a response, oldest first. */
   private readonly calls = new Map<number, Call>();
   private socket: WebSocket | null = null;
-  /** Whether it is being found out how to speak to the node: then there is no socket yet. */
+  /** Whether the TLS settings for the node are still being determined. There is no socket until then. */
   private isAsking = false;
   private cancelConnectTimer: (() => void) | null = null;
   private lastRequestId = 0;
@@ -81,7 +81,7 @@ export class RpcConnection {
     return this.socket?.readyState === open;
   }
 
-  /** Requests that are not answered yet. */
+  /** The number of requests that await a response. */
   get inFlight(): number {
     return this.calls.size;
   }
@@ -117,7 +117,7 @@ export class RpcConnection {
     if (socket === null && !this.isAsking) this.connect();
   }
 
-  /** Ends everything: what was sent is lost, what was not is not sent. The connection cannot be used any more. */
+  /** Closes the connection permanently. Sent requests end as `lost`, the others as `notSent`. */
   close(): void {
     this.closed = true;
     this.disconnect("the connection was closed");
@@ -142,7 +142,7 @@ export class RpcConnection {
     }
   }
 
-  /** Files of certificates cannot be read. */
+  /** Fails the waiting requests because the certificate files are unreadable. */
   private giveUp(error: unknown): void {
     this.isAsking = false;
     if (!(error instanceof ProaError)) throw error;
@@ -189,7 +189,7 @@ export class RpcConnection {
       return;
     }
     const call = this.calls.get(outcome.response.requestId);
-    if (call !== undefined) this.finish(call, outcome); // else it came too late
+    if (call !== undefined) this.finish(call, outcome); // otherwise the request has already timed out
   }
 
   private onTimeout(call: Call): void {
@@ -198,7 +198,7 @@ export class RpcConnection {
       return;
     }
     this.finish(call, { kind: "lost", reason: "no response in time" });
-    // The node answers within the time that the request names. If nothing came since, the connection is dead.
+    // A node responds within the request's timeout. If nothing has arrived since the request, the connection is dead.
     if (this.lastHeardAt < call.startedAt) this.disconnect("no response in time");
   }
 
@@ -215,7 +215,7 @@ export class RpcConnection {
   }
 
   private finish(call: Call, outcome: RpcOutcome): void {
-    if (!this.calls.delete(call.requestId)) return; // the end of another call closed the connection
+    if (!this.calls.delete(call.requestId)) return; // another call's callback closed the connection
     this.deadlines.delete(call);
     call.done(outcome);
   }
@@ -227,14 +227,14 @@ export class RpcConnection {
   }
 }
 
-/** A failed request in the terms of the retry rules. */
+/** Converts a failed request to a {@link Failure} for the retry rules. */
 export function failureOf(outcome: Exclude<RpcOutcome, { kind: "done" }>): Failure {
   if (outcome.kind !== "refused") return outcome;
   const { error } = outcome;
   return { kind: "refused", error, isTransient: error.applied === "no" && passingCodes.has(error.code) };
 }
 
-/** What the node answered; or, as text, why its answer cannot be read. */
+/** The decoded response, or a string that says why it cannot be decoded. */
 function decode(data: unknown): Extract<RpcOutcome, { response: RpcResponse }> | string {
   if (!(data instanceof ArrayBuffer)) return "the node sent text instead of bytes";
   try {

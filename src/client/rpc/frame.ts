@@ -1,4 +1,4 @@
-/** Calls of one kind that are sent together: one frame on the connection, refused, lost or repeated as one. */
+/** A batch of calls of one kind. It is sent as one frame, and is rejected, lost or retried as a whole. */
 import { assert } from "../../lib/assert.ts";
 import { ByteWriter } from "../../lib/byte_writer.ts";
 import type { ProaError } from "../../lib/errors.ts";
@@ -16,27 +16,27 @@ export interface Call {
   readonly reject: (error: unknown) => void;
   /** Stops listening to the signal; null without one. */
   readonly release: (() => void) | null;
-  /** `waiting` has not left, `sent` may be known to a node, `ended` is settled. */
+  /** `waiting`: not sent. `sent`: a node may have received it. `ended`: settled. */
   phase: "waiting" | "sent" | "ended";
-  /** Its part of the bytes in flight; 0 while it is not part of a frame. */
+  /** The call's share of the bytes in flight; 0 while it is not in a frame. */
   inFlightBytes: number;
   /** The frame that it is sent in; null while it is queued. */
   frame: Frame | null;
-  /** How often its frame had been tried when it left that for another one. */
+  /** The attempt count of its previous frame, carried over to the next one. */
   tries: number;
   /** Why the latest try failed. */
   refusal: ProaError | null;
 }
 
-/** A frame is closed once it holds so much: bigger ones gain nothing. Bytes. */
+/** The maximum size of a frame in bytes. Larger frames are no faster. */
 export const frameBytesMax = 256 * 1024;
-/** The node takes no more queries than this in one frame. */
+/** The maximum number of queries that a node accepts in one frame. */
 export const frameCallsMax = 1024;
 
 export interface FrameEvents {
-  /** Called with each route that is found for it. */
+  /** Called with each route that is found for the frame. */
   onRoute(frame: Frame, route: Route): void;
-  /** No node lets this client in. */
+  /** Every node rejects this client. */
   onRefused(frame: Frame, error: ProaError): void;
 }
 
@@ -44,7 +44,7 @@ export class Frame implements RouteWaiter {
   readonly calls: Call[] = [];
   /** Includes the attempts of its calls in earlier frames. */
   readonly attempts = new Attempts();
-  /** The id under which its writes can be sent again when their outcome is unknown; null: they cannot. */
+  /** The request id under which the writes can be retried after an unknown outcome; null if they cannot. */
   id: RequestId | null = null;
   /** A copy of its commands, made when a call ends early, because the caller may then reuse its bytes. */
   private kept: Uint8Array | null = null;
@@ -93,11 +93,14 @@ export class Frame implements RouteWaiter {
     this.kept = null;
     let kept = 0;
     for (const call of this.calls) if (call.phase !== "ended") this.calls[kept++] = call;
-    if (kept < this.calls.length) this.id = null; // other commands, another id
+    if (kept < this.calls.length) this.id = null; // different commands need a new id
     this.calls.length = kept;
   }
 
-  /** Appends the body of the request, the same for each try under one id, and returns how many commands or queries it holds. */
+  /**
+   * Appends the request body, which is identical for all attempts under one id. Returns the number of commands or
+   * queries in it.
+   */
   encode(writer: ByteWriter): number {
     const { id, kept, calls } = this;
     if (id !== null && kept !== null) {
@@ -111,7 +114,7 @@ export class Frame implements RouteWaiter {
     return 1;
   }
 
-  /** Before a call of it ends without an answer: its bytes are copied, because its caller may change them from then on. */
+  /** Copies the commands before a call ends without a response, because its caller may then modify the bytes. */
   keepBytes(): void {
     if (this.id === null || this.kept !== null) return;
     const writer = new ByteWriter();

@@ -16,7 +16,7 @@ import { RequestIds } from "./request_ids.ts";
 import type { ClientClock, Route, Router } from "./router.ts";
 import { attemptTimeoutMs, backoffMs, nodeTimeoutMsMax } from "../retry.ts";
 
-/** How long a call may take, and what may end it before. */
+/** The timeout and abort signal of a call. */
 export interface CallLimits {
   readonly timeoutMs: number;
   readonly signal: AbortSignal | null;
@@ -29,9 +29,9 @@ export interface PipelineOptions {
   readonly repeatUnknown: boolean;
 }
 
-/** How much may be in flight before calls wait here: above the product of bandwidth and delay of any network. Bytes. */
+/** The bytes in flight above which calls are queued. It exceeds the bandwidth-delay product of any network. */
 const flightBytesMax = 16 * 1024 * 1024;
-/** How long one node may keep from the others what they could answer as well, in milliseconds; doubles with each try. */
+/** How long to wait for one node before trying another, in milliseconds; doubles with each attempt. */
 const shareMs = 1000;
 
 export class Pipeline {
@@ -42,7 +42,7 @@ export class Pipeline {
   private readonly ids: RequestIds | null;
   private flushDeferred = false;
   private inFlightBytes = 0;
-  /** The size of a recent answer to one query: reads are bounded by the size of their answers. Bytes. */
+  /** The size in bytes of a recent response to one query. Reads in flight are limited by their response size. */
   private answerBytes = 0;
   private closed = false;
 
@@ -54,7 +54,10 @@ export class Pipeline {
     });
   }
 
-  /** Rejects with {@link NotAppliedError} or {@link UnknownOutcomeError}, or with the reason of the signal where nothing was sent. */
+  /**
+   * Rejects with {@link NotAppliedError} or {@link UnknownOutcomeError}, or with the signal's reason if no write was
+   * sent.
+   */
   run<T>(operation: Operation<T>, limits: CallLimits): Promise<T> {
     const { signal } = limits;
     return new Promise((resolve: (value: T) => void, reject: (error: unknown) => void) => {
@@ -64,7 +67,7 @@ export class Pipeline {
         operation,
         deadline: this.options.clock.now() + limits.timeoutMs,
         resolve: (value) => {
-          resolve(value as T); // what the operation itself decoded
+          resolve(value as T); // the operation decoded this value
         },
         reject,
         release: signal === null ? null : onAbort(signal, () => this.abort(call, signal)),
@@ -80,7 +83,7 @@ export class Pipeline {
     });
   }
 
-  /** Ends all calls: those that were sent as unknown, the others as not applied. */
+  /** Fails all calls: sent writes with an unknown outcome, the others as not applied. */
   close(): void {
     this.closed = true;
     for (const call of this.deadlines.clear()) {
@@ -100,7 +103,7 @@ export class Pipeline {
     });
   }
 
-  /** Puts what waits into frames, one kind each, until enough is in flight. */
+  /** Batches queued calls into frames by kind, up to the in-flight limit. */
   private flush(): void {
     const open = new Map<string, Frame>();
     while (this.inFlightBytes < flightBytesMax) {
@@ -197,7 +200,7 @@ export class Pipeline {
         const tried = [...frame.attempts.lost, `${endpoint}: ${problem.message}`];
         this.failAll(frame, ({ doing }) => (problem.applied === "no" ? unknownOutcome(doing, tried) : problem));
       } else {
-        // It has never been sent before, so nothing has happened: only its session was too old, or of another cluster.
+        // No earlier attempt can have been applied. The session was too old, or belonged to another cluster.
         frame.id = this.ids?.renewed(appliedIndex) ?? null;
         frame.attempts.count++;
         this.retry(frame, problem);
@@ -216,12 +219,12 @@ export class Pipeline {
         if (this.end(call)) call.resolve(value);
       } catch (error) {
         if (error instanceof CorruptError || !(error instanceof ProaError)) throw error;
-        this.fail(call, error); // the answer says why it is none, and the next one follows it
+        this.fail(call, error); // this result is an error; the next result follows it
       }
     }
   }
 
-  /** Sends the halves of a frame by themselves; nothing of it has taken effect. */
+  /** Resends a frame as two halves. None of its calls has taken effect. */
   private split(frame: Frame): void {
     const middle = frame.calls.length >> 1;
     const halves = [this.newFrame(), this.newFrame()] as const;
@@ -232,7 +235,7 @@ export class Pipeline {
     for (const half of halves) this.launch(half);
   }
 
-  /** Sends reads again in the smallest portions: what came back may have been too much for the node or the connection. */
+  /** Resends reads in the smallest batches: the response may have been too large for the node or the connection. */
   private readAgain(frame: Frame): void {
     this.answerBytes = defaultCommandLimits.valueBytesMax;
     for (const call of frame.calls) {
@@ -274,7 +277,7 @@ export class Pipeline {
     } else if (this.end(call)) call.reject(abortReason(signal, "call"));
   }
 
-  /** Before `call` ends without an answer: whether it is a write that may take effect all the same. */
+  /** Whether `call` is a write that may still take effect. Called before it ends without a response. */
   private mayHaveLeft({ phase, operation, frame }: Call): boolean {
     if (phase !== "sent" || operation.kind !== "write") return false;
     frame?.keepBytes();
@@ -285,7 +288,7 @@ export class Pipeline {
     if (this.end(call)) call.reject(outcomeError(error));
   }
 
-  /** False when it has ended before. */
+  /** Returns false if the call has already ended. */
   private end(call: Call): boolean {
     if (call.phase === "ended") return false;
     call.phase = "ended";
@@ -295,7 +298,7 @@ export class Pipeline {
     return true;
   }
 
-  /** `call` is no longer in flight: others can be sent. */
+  /** Releases the call's share of the in-flight limit, so that queued calls can be sent. */
   private takeOff(call: Call): void {
     this.inFlightBytes -= call.inFlightBytes;
     call.inFlightBytes = 0;
@@ -303,7 +306,7 @@ export class Pipeline {
   }
 }
 
-/** Calls `abort` when `signal` is aborted; returns a function that prevents it. */
+/** Calls `abort` when `signal` is aborted. Returns a function that removes the listener. */
 function onAbort(signal: AbortSignal, abort: () => void): () => void {
   signal.addEventListener("abort", abort, { once: true });
   return () => {
@@ -311,7 +314,7 @@ function onAbort(signal: AbortSignal, abort: () => void): () => void {
   };
 }
 
-/** What was tried to have `call` answered, `last` in the end. */
+/** The lost attempts of `call`, followed by `last`, for an error message. */
 function triedOf({ frame }: Call, last: string): readonly string[] {
   return [...(frame?.attempts.lost ?? []), last];
 }

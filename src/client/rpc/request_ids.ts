@@ -1,7 +1,7 @@
-/** The ids of the writes of one client (rule C1): a unique name, and a number that rises. */
+/** Generates the request ids of one client's writes (rule C1): a unique session name and an increasing number. */
 import type { RequestId } from "../../wire/mod.ts";
 
-/** A session that began so many entries ago is old enough that a new one is less likely to be forgotten by the store. */
+/** A new session starts after this many entries, because the store is more likely to have forgotten an old one. */
 const entriesMax = 1000;
 
 export class RequestIds {
@@ -14,13 +14,13 @@ export class RequestIds {
     this.session = Array.from(name, (byte) => byte.toString(16).padStart(2, "0")).join("");
   }
 
-  /** An id that was never used. `appliedIndex` is what some node has applied by now. */
+  /** A new request id. `appliedIndex` is the latest applied index that a node reported. */
   next(appliedIndex: number): RequestId {
     if (Math.abs(appliedIndex - this.born) > entriesMax) this.born = appliedIndex;
     return { born: this.born, session: this.session, seq: ++this.lastSeq };
   }
 
-  /** As {@link next}, for one that was refused because of its session: a new session begins. */
+  /** Like {@link next}, but starts a new session. Used after a request was rejected because of its session. */
   renewed(appliedIndex: number): RequestId {
     this.born = appliedIndex;
     return this.next(appliedIndex);

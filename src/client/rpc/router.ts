@@ -14,9 +14,9 @@ import type { Security } from "../security.ts";
 import { RpcConnection } from "./connection.ts";
 import type { RpcOutcome } from "./connection.ts";
 
-/** What a client needs of the time. */
+/** The timers that a client needs. */
 export interface ClientClock extends Timers {
-  /** Calls `callback` once, after what has already arrived was delivered. */
+  /** Calls `callback` once, after pending I/O has been delivered. */
   defer(callback: () => void): void;
 }
 
@@ -25,7 +25,7 @@ export interface RouterOptions {
   readonly endpoints: readonly string[];
   readonly clock: ClientClock;
   readonly security: Security;
-  /** Of {@link RpcConnectionOptions}. */
+  /** As in {@link RpcConnectionOptions}. */
   readonly authorization?: string | null | undefined;
   readonly space?: string | null | undefined;
 }
@@ -38,16 +38,16 @@ export interface Route {
 
 /** A request that waits for a route. */
 export interface RouteWaiter {
-  /** Whether it still wants one; without waiters no node is asked. */
+  /** Whether the request still needs a route. Discovery stops when no request is waiting. */
   readonly isWaiting: boolean;
   onRoute(route: Route): void;
-  /** No node lets this client in, for a reason that does not pass. */
+  /** Every node rejects this client permanently. */
   onRefused(error: ProaError): void;
 }
 
 /** How long a round waits for statuses, in milliseconds. A status that arrives later counts in the next round. */
 const surveyMs = { first: 500, longest: 4000 };
-/** How long the other endpoints may contradict the first one that says that it leads, in milliseconds. */
+/** How long to wait for other endpoints to contradict the first node that claims to be leader, in milliseconds. */
 const objectionMs = 20;
 
 const statusRequest = {
@@ -80,7 +80,7 @@ export class Router {
   private onLeaderFound: () => void = () => undefined;
   private readonly waiters = new Set<RouteWaiter>();
   private searching = false;
-  /** What asks for a status at the moment. */
+  /** The connections of the current search's status requests. */
   private readonly probes = new Set<RpcConnection>();
   private lastAppliedIndex = 0;
   private closed = false;
@@ -90,7 +90,7 @@ export class Router {
     this.discovery = new Discovery(options.endpoints, options.clock);
   }
 
-  /** Hands `waiter` a route, at once where one is known, else once a node is found that knows a leader. */
+  /** Gives `waiter` a route: immediately if one is known, otherwise after finding a node that knows a leader. */
   seek(waiter: RouteWaiter): void {
     if (this.current !== null) {
       waiter.onRoute(this.current);
@@ -100,27 +100,27 @@ export class Router {
     if (!this.searching) void this.search();
   }
 
-  /** The applied index in the newest answer of any node. */
+  /** The applied index in the latest response of any node. */
   get appliedIndex(): number {
     return this.lastAppliedIndex;
   }
 
-  /** An answer came over `endpoint` and names a leader: another one than before is looked for. */
+  /** Records a response from `endpoint`. Starts a search if the response names a different leader. */
   onAnswer(endpoint: string, { leader, appliedIndex }: Pick<RpcResponse, "leader" | "appliedIndex">): void {
     this.lastAppliedIndex = appliedIndex;
     if (endpoint !== this.current?.endpoint || leader === this.current.report.leader) return;
     if (leader === null) this.onFailure(endpoint, "it knows no leader");
-    // The route stays good meanwhile, because every node hands writes on: the leader is only nearer.
+    // The current route stays usable meanwhile, because every node forwards writes to the leader.
     else if (!this.searching) void this.search();
   }
 
-  /** A request over `endpoint` came to nothing: the next one goes elsewhere, or here again once it has recovered. */
+  /** Records a failed request to `endpoint`. The next request searches for a route, which may be the same one. */
   onFailure(endpoint: string, reason: string): void {
     this.discovery.setbacks.set(endpoint, { reason });
     if (endpoint === this.current?.endpoint) this.current = null;
   }
 
-  /** Ends all requests in flight; nothing is routed any more. */
+  /** Ends all requests in flight and stops routing. */
   close(): void {
     this.closed = true;
     this.waiters.clear();

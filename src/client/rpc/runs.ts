@@ -1,8 +1,10 @@
-/** Cuts operations into runs that may share a frame, so that waiting for each run before the next keeps their order. */
+/**
+ * Splits operations into runs that fit in one frame. Awaiting each run before sending the next preserves their order.
+ */
 import type { Operation } from "../operation.ts";
 import { frameBytesMax, frameCallsMax } from "./frame.ts";
 
-/** Takes operations and their companions, and hands them back in runs of one kind, each small enough for one frame. */
+/** Groups consecutive items into runs of one operation kind, each small enough for one frame. */
 export function* runsOf<T extends { readonly operation: Operation<unknown> }>(
   items: Iterable<T>,
 ): Generator<readonly T[], void, void> {

@@ -1,10 +1,10 @@
-/** Changes as JSON: the same in server-sent events and on the command line. */
+/** The JSON form of watch events, shared by server-sent events and the CLI. */
 import { jsonBytes } from "../keys/key_text.ts";
 import type { KeyStamps } from "../keys/key_value.ts";
 
 type Version = KeyStamps & { readonly value: Uint8Array };
 
-/** A put has what the key became; a delete only the revision at which it went. */
+/** A put includes the key's new state. A delete includes only its revision. */
 export function eventJson(event: {
   readonly key: Uint8Array;
   readonly modRevision: number;

@@ -1,4 +1,4 @@
-/** A watch that begins with what is there: all keys as they are at one revision, page by page, then what changes after it. */
+/** A watch with initial state: all keys at one revision, page by page, followed by the later changes. */
 import type { KeyRange } from "../../wire/mod.ts";
 import type { RangePage } from "../keys/operations.ts";
 import type { ClientClock } from "../rpc/router.ts";
@@ -8,15 +8,15 @@ import type { WatchedRevision } from "./watch.ts";
 
 export interface StateRequest {
   readonly range: KeyRange;
-  /** Reads a page at a revision; null: at the newest. Rejects with a `ProaError`. */
+  /** Reads a page at a revision, or at the current revision for null. Rejects with a `ProaError`. */
   readonly read: (range: KeyRange, revision: number | null) => Promise<RangePage>;
-  /** What has changed from a revision on. */
+  /** The changes from a revision on. */
   readonly changes: (from: number) => AsyncGenerator<WatchedRevision, void, void>;
   readonly signal: AbortSignal;
   readonly clock: ClientClock;
 }
 
-/** Ends as a watch does, and with COMPACTED where reading takes longer than the history of the store is kept. */
+/** Fails like a watch, and also with COMPACTED if the revision is compacted before all pages are read. */
 export async function* stateThenChanges(request: StateRequest): AsyncGenerator<WatchedRevision, void, void> {
   const { range, read, changes } = request;
   const first = await read(range, null);
@@ -33,7 +33,7 @@ export async function* stateThenChanges(request: StateRequest): AsyncGenerator<W
   yield* changes(revision + 1);
 }
 
-/** Tries until a node answers, as a watch does once it has begun. */
+/** Retries until a node responds, like a running watch. */
 async function readPersistently(range: KeyRange, revision: number, request: StateRequest): Promise<RangePage> {
   const { read, signal, clock } = request;
   for (let tries = 0; ; tries++) {

@@ -35,9 +35,9 @@ export interface WatchedRevision {
 
 export interface WatchRequest extends Pick<ChangesQuery, "start" | "end" | "previous" | "only"> {
   readonly progress: boolean;
-  /** The first revision that is wanted. */
+  /** The start revision. */
   readonly begin: Promise<number>;
-  /** The revision of the store, as new as every write that was acknowledged before. Rejects with a `ProaError`. */
+  /** Reads the store's revision linearizably. Rejects with a `ProaError`. */
   readonly newest: () => Promise<number>;
   readonly signal: AbortSignal;
 }
@@ -47,9 +47,12 @@ interface WatchPorts {
   readonly clock: ClientClock;
 }
 
-/** How long a node may wait for changes before it says that there are none: the rhythm of progress marks. Milliseconds. */
+/** The long-poll timeout in milliseconds, which is also the interval of progress notifications. */
 const pollMs = 5000;
-/** The same for the first portion: so that the first mark of progress, or the reason why there will be nothing, comes soon. Milliseconds. */
+/**
+ * The timeout of the first poll in milliseconds. It is short, so that the first progress notification or error arrives
+ * quickly.
+ */
 const firstPollMs = 100;
 /** Added to the measured network time before a poll counts as lost. Milliseconds. */
 const jitterMs = 500;
@@ -58,7 +61,7 @@ export async function* watchRange(
   request: WatchRequest,
   ports: WatchPorts,
 ): AsyncGenerator<WatchedRevision, void, void> {
-  let place: ChangesPlace = { revision: Math.max(2, await request.begin), skip: 0 }; // nothing was changed at 1
+  let place: ChangesPlace = { revision: Math.max(2, await request.begin), skip: 0 }; // revision 1 is the empty store
   let reported = place.revision - 1;
   let open: { readonly revision: number; readonly events: WatchEvent[] } | null = null;
   for (let isFirst = true; ; isFirst = false) {
@@ -87,8 +90,9 @@ export async function* watchRange(
 }
 
 /**
- * A node that has not come to `from` lags, or the store never had that revision: then later changes would be mistaken for
- * the ones that the caller expects. Throws FUTURE_REVISION for the second; while no node can tell, it may be the first.
+ * Called when a node has not reached `from`. Either the node lags, or the store never had that revision, and later
+ * changes would be mistaken for the expected ones. Throws FUTURE_REVISION in the second case. Assumes the first case
+ * while no node can confirm the revision.
  */
 async function refuseFuture({ newest }: WatchRequest, from: number): Promise<void> {
   try {
@@ -104,7 +108,7 @@ export function isPassing(error: unknown): boolean {
   return error instanceof ProaError && (passingCodes.has(error.code) || error.code === "UNREACHABLE");
 }
 
-/** The next portion, from whichever node gives it; asks until one does. */
+/** Fetches the next batch of changes from any node, retrying until one responds. */
 async function portion(
   request: WatchRequest,
   { from, isFirst }: { readonly from: ChangesPlace; readonly isFirst: boolean },
@@ -127,7 +131,7 @@ async function portion(
   }
 }
 
-/** Asks one node. Rejects with the reason of `signal`, and where no node lets this client in. */
+/** Polls one node. Rejects with the reason of `signal`, or if every node rejects this client. */
 function ask(
   { query, timeoutMs, travelMs }: { readonly query: Uint8Array; readonly travelMs: number; readonly timeoutMs: number },
   signal: AbortSignal,
