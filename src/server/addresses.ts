@@ -23,7 +23,7 @@ export function notListed(id: number, servers: readonly { readonly id: number }[
   });
 }
 
-/** Where nodes listen, as the operator and the cluster that is joined say. */
+/** The node addresses from the settings and from the cluster being joined. */
 export function serversOf({ servers, join, advertised }: NodeSettings): readonly Server[] {
   const book = new Map((join?.servers ?? []).map((server) => [server.id, server]));
   for (const server of servers) book.set(server.id, addressesOf(server));
@@ -31,7 +31,7 @@ export function serversOf({ servers, join, advertised }: NodeSettings): readonly
   return [...book.values()].sort((a, b) => a.id - b.id);
 }
 
-/** Where clients of etcd reach the node: on the host of its service port. */
+/** The advertised etcd address: the etcd port on the host of the service port. */
 export function etcdAddressOf(
   { service }: Pick<ServerAddress, "service">,
   { etcdPort = null }: NodeSettings,

@@ -10,7 +10,7 @@ export interface BackgroundTask {
   /** The log message for a failure that persists. */
   readonly failure: string;
   readonly intervalMs: number;
-  /** Returns true when the task is finished for good. A `ProaError` leads to another attempt. */
+  /** Returns true when the task is complete and must not run again. A `ProaError` causes a retry. */
   readonly run: (call: Call) => Promise<boolean>;
 }
 

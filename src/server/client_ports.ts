@@ -76,7 +76,7 @@ export async function openClientPorts(
   if (settings.retention) running.defer(startTask(compactionTask(settings.retention), service.context, logger));
   const [listener, ...others] = await etcdListenersOf(settings, { hostname, secure }, logger);
   if (listener !== undefined) {
-    const { startEtcdServer } = await import("../protocols/etcd/mod.ts"); // only nodes that are asked for it load it
+    const { startEtcdServer } = await import("../protocols/etcd/mod.ts"); // loaded only if configured
     const server = await startEtcdServer({
       ...{ service: service.context, runtime, ...listener, others },
       address: etcdAddressOf(self, settings) ?? "",
@@ -93,7 +93,7 @@ export async function openClientPorts(
   return service;
 }
 
-/** Throws LOCAL_RESOURCE where the file cannot be opened: a node that should say who did what must not start without. */
+/** Throws LOCAL_RESOURCE if the file cannot be opened: a node must not start without its configured audit log. */
 function auditOf({ id, audit = null }: NodeSettings, logger: Logger): AuditLog | null {
   if (audit === null) return null;
   try {

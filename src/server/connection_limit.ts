@@ -11,7 +11,7 @@ import { forwardTargetOf } from "../service/routing/peer_http.ts";
 import { groupZero } from "../service/group.ts";
 import { errorResponse } from "../protocols/rest/request/responses.ts";
 
-/** How often a full node logs that it is full, since clients can connect faster than a log should grow. Milliseconds. */
+/** The minimum interval between warnings, so that clients cannot flood the log. Milliseconds. */
 const quietMs = 60_000;
 
 /** Enough time for the first request of a new connection. Milliseconds. */

@@ -1,4 +1,4 @@
-/** What a node that takes orders to break its links has besides other nodes. No other node loads this file. */
+/** Network fault injection for a node started with `--allow-faults`. Other nodes do not load this file. */
 import { createHash, randomBytes, timingSafeEqual } from "node:crypto";
 import type { DemoOrders } from "../protocols/rest/cluster/demo_routes.ts";
 import type { FaultOrders } from "../protocols/rest/cluster/fault_routes.ts";
@@ -15,33 +15,33 @@ import { systemClock } from "../runtime/system_clock.ts";
 import type { Transport } from "../transport/mod.ts";
 
 export interface Breakable {
-  /** What the node sends through. */
+  /** The peer transport, wrapped to inject faults. */
   readonly transport: Transport;
-  /** What its requests to other nodes go through. */
+  /** Injects faults into the node's requests to the service ports of peers. */
   readonly links: PeerLinks;
   readonly orders: FaultOrders;
-  /** Calls `listener` with what is broken, in a line, now if something is, and after each change. */
+  /** Calls `listener` with a one-line summary of the faults: now if there are any, and after each change. */
   listen(listener: (links: string) => void): void;
-  /** What takes orders for the demo that the node belongs to; null where it belongs to none. */
+  /** Runs control commands for the node's demo cluster; null if the node is not part of a demo. */
   readonly demo: DemoOrders | null;
 }
 
 export interface BreakableOptions {
   readonly self: number;
-  /** What `--allow-faults` names. */
+  /** The directory given with `--allow-faults`. */
   readonly directory: string;
   readonly kind: "tcp" | "udp";
   readonly logger: Logger;
-  /** What runs proa. */
+  /** The command line that runs proa. */
   readonly program: readonly string[];
 }
 
-/** Puts faulty links around `transport`, with the faults that hold now. */
+/** Wraps `transport` with fault injection, and applies the current faults. */
 export function makeBreakable(
   transport: Transport,
   { self, directory, kind, logger, program }: BreakableOptions,
 ): Breakable {
-  secretIn(directory); // made before the first order needs it
+  secretIn(directory); // created before the first fault command needs it
   const faults = new LinkFaults();
   const random = seededRandom(randomBytes(4).readUInt32BE());
   const shared = { self, faults, random, timers: systemClock };
@@ -70,7 +70,7 @@ export function makeBreakable(
   };
 }
 
-/** All digests have one length, so that a comparison tells nothing of the secret. */
+/** Digests have equal length, so a comparison leaks nothing about the secret. */
 function digest(text: string): Buffer {
   return createHash("sha256").update(text).digest();
 }

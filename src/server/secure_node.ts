@@ -1,4 +1,4 @@
-/** Puts the parts of a node's TLS together: one set of certificates for both of its ports, and for its requests to other nodes. */
+/** Sets up a node's TLS: one set of certificates for both ports and for its requests to other nodes. */
 import type { ServiceTls } from "../service/access/tls.ts";
 import { tlsHeader } from "../service/access/tls.ts";
 import { exchange } from "../client/http/exchange.ts";
@@ -23,7 +23,7 @@ export interface Membership {
   readonly policy?: CertificatePolicy | undefined;
 }
 
-/** How long a node may take to say whether it speaks TLS. Milliseconds. */
+/** The timeout for probing whether a node supports TLS. Milliseconds. */
 const answerMs = 500;
 
 /** Throws TLS_FAILED for certificates that cannot be used. */

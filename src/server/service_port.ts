@@ -1,4 +1,4 @@
-/** The service port of a node: HTTP and WebSocket, from its listening socket to its last answer. */
+/** The service port of a node: listens for HTTP and WebSocket requests, and dispatches them. */
 import type { AuditLog } from "../auth/audit_log.ts";
 import { plainHttp } from "../client/security.ts";
 import { ProaError } from "../lib/errors.ts";
@@ -52,23 +52,23 @@ export interface ServiceOptions {
   readonly hostname: string;
   /** 0 lets the system choose. */
   readonly port: number;
-  /** Names that requests of browsers may use besides those of the members. */
+  /** Host names that browsers may use besides those of the members. */
   readonly allowedHosts?: readonly string[];
-  /** How many more files and connections this process can open; without it clients are not counted. */
+  /** How many more files and connections this process can open. If omitted, connections are not limited. */
   readonly spareDescriptors?: number;
-  /** For a node whose links can be broken: what takes the orders, and what its requests to other nodes go through. */
+  /** With fault injection: the handler of fault commands, and the faulty links for requests to other nodes. */
   readonly breakable?: { readonly orders: FaultOrders; readonly links: PeerLinks } | null;
-  /** What browsers get at `/`; null where that is nothing. */
+  /** The dashboard that browsers get at `/`; null to serve none. */
   readonly page?: Page | null;
-  /** For a node of a demo: what takes orders to kill and to start nodes. */
+  /** For a node of a demo: the handler of commands that kill and start nodes. */
   readonly demo?: DemoOrders | null;
-  /** Where it is said who changed what, and was refused; without it nowhere. */
+  /** The audit log for changes and denials. If omitted, nothing is audited. */
   readonly audit?: AuditLog | null;
-  /** What metrics say of the process and its disk; without it they leave that out. */
+  /** The source of process and disk metrics. If omitted, those metrics are absent. */
   readonly machine?: Machine;
-  /** Null, and left out, for plain HTTP. */
+  /** Null or omitted for plain HTTP. */
   readonly tls?: ServiceTls | null;
-  /** How the node was started, as it tells those who ask. */
+  /** The start settings that the node reports to clients. */
   readonly start?: StartFacts;
 }
 
@@ -77,17 +77,17 @@ export interface Service {
   /** The connection budget, which the other client ports of this node share. */
   readonly connectionLimit: ConnectionLimit;
   readonly counters: Readonly<RpcCounters>;
-  /** Takes no new requests of the store from now on. Resolves once those that are under way are answered. */
+  /** Stops accepting store requests. Resolves when the requests in flight have completed. */
   drain(): Promise<void>;
-  /** What its handlers work with, for other protocols on ports of their own. */
+  /** The context of the request handlers, shared with protocols on other ports. */
   readonly context: ServiceContext;
-  /** What requests of this node to the service ports of others carry. */
+  /** The headers for this node's requests to the service ports of peers. */
   headersForPeers(): Readonly<Record<string, string>>;
-  /** Answers every waiting request, then closes every connection. Stop the node afterwards. */
+  /** Responds to every waiting request, then closes every connection. Stop the node afterwards. */
   stop(): Promise<void>;
 }
 
-/** Listens. Rejects with a {@link ProaError} with PORT_BUSY when the port is taken. */
+/** Starts listening. Rejects with a {@link ProaError} (PORT_BUSY) if the port is in use. */
 export async function createService(options: ServiceOptions): Promise<Service> {
   const clock = containedClock(options.clock);
   const { node, limits, logger, breakable = null, tls = null } = options;
@@ -198,7 +198,7 @@ export async function createService(options: ServiceOptions): Promise<Service> {
   };
 }
 
-/** What a request is counted under: the path of its route, once that is known. */
+/** The metrics label of a request: the path of its route, once that is known. */
 interface Asked {
   route: string | null;
 }
@@ -221,7 +221,10 @@ async function serve(door: Door, request: ServerRequest, upgrade: Upgrade): Prom
   return new ServerResponse(body, { status, headers: isAskable ? { ...said, [tlsHeader]: "yes" } : said });
 }
 
-/** Every check that comes before a route, in its order: nothing of a request is looked at before the checks above it passed. */
+/**
+ * Runs the checks that precede routing, then the route. The order matters: each step requires the earlier checks to
+ * have passed.
+ */
 async function answerOrError(
   { context, routes, admission, tls, page }: Door,
   asked: Asked,

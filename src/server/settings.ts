@@ -14,13 +14,15 @@ import type { CertificatePolicy } from "./managed/certificate_policy.ts";
 
 export interface NodeSettings {
   readonly id: number;
-  /** Where nodes listen, as far as the operator says so; a new cluster needs all of them, a node that was started before needs none. */
+  /** The node addresses that the operator gave. A new cluster needs all of them; a restart needs none. */
   readonly servers: readonly ServerAddress[];
-  /** Ids from `servers` that only receive the log in a new cluster: its learners. */
+  /** The ids in `servers` that are learners in a new cluster. */
   readonly observers: readonly number[];
-  /** Where this node listens for other nodes and for clients, if not where they reach it. */
+  /** The bind addresses for peers and clients, if they differ from the advertised addresses. */
   readonly listen?: { readonly replicate: ListenAddress | null; readonly service: ListenAddress | null };
-  /** The running cluster that a new node is to join: it starts with an empty configuration and learns the rest from the log. */
+  /**
+   * The running cluster that a new node joins. The node starts with an empty configuration and learns it from the log.
+   */
   readonly join: { readonly clusterId: string; readonly servers: readonly Server[] } | null;
   /** The addresses of this node, if they replace those in `servers` and in the log. */
   readonly advertised?: ServerAddress;
@@ -33,34 +35,34 @@ export interface NodeSettings {
   /** The memory that the process must stay under. */
   readonly memoryLimitBytes: number;
   readonly transport: TransportSettings;
-  /** Certificates, and who is served without; null, and left out, for a node that speaks no TLS. */
+  /** The certificates and the TLS modes. Null or omitted: no TLS. */
   readonly tls?: NodeTlsSettings | null;
-  /** Names that requests of browsers may use besides those of the members. */
+  /** Host names that browsers may use besides those of the members. */
   readonly allowedHosts?: readonly string[];
-  /** The port on which the node serves the API of etcd; null or left out: none. */
+  /** The port of the etcd API. Null or omitted: none. */
   readonly etcdPort?: number | null;
-  /** The space that its clients use where they name none; left out: `default`. */
+  /** The space for etcd clients that do not select one. Default: `default`. */
   readonly etcdSpace?: string;
   readonly etcd?: EtcdOptions | undefined;
   /** Listeners and certificates for the etcd API, instead of the host and the certificates of the service port. */
   readonly etcdListeners?: { readonly addresses: readonly EtcdListenAddress[]; readonly tls: NodeTlsSettings | null };
   /** Compacts the space `default` on etcd's schedule. */
   readonly retention?: Retention | null;
-  /** Where it is written who changed what, an absolute path, and whether each write to a key is. */
+  /** The absolute path of the audit log, and whether it also records every write to a key. */
   readonly audit?: { readonly path: string; readonly writes: boolean } | null;
-  /** The directory that names the links that this node is to break, an absolute path; without it the node takes no such orders. */
+  /** The absolute path of the directory that lists the network faults to inject. Without it, fault injection is off. */
   readonly allowFaults?: string | null;
-  /** Whether browsers get the dashboard at `/`; they do unless it says no. */
+  /** Whether to serve the dashboard at `/`. Default: true. */
   readonly ui?: boolean;
   readonly version: string;
 }
 
-/** What carries the messages between nodes. */
+/** The peer transport. */
 export interface TransportSettings {
   readonly kind: "tcp" | "udp";
-  /** The largest datagram, in bytes; null lets the path to each peer decide. Only for `udp`. */
+  /** The largest datagram, in bytes; null chooses a size for each peer. Only for `udp`. */
   readonly mtu: number | null;
-  /** A file with the secret of the cluster; null where there is none: then the replicate port believes every sender. */
+  /** The file with the cluster key; null if peers are not authenticated by a key. */
   readonly clusterKeyFile: string | null;
 }
 
@@ -76,7 +78,7 @@ export interface Surroundings {
   readonly beforeListening?: (node: Node) => Promise<void>;
   /** For a cluster that has its own CA. */
   readonly certificatePolicy?: (node: () => Node) => CertificatePolicy;
-  /** Told once the node serves; it may not be ready yet. */
+  /** Called once the node serves; it may not be ready yet. */
   readonly onServing?: (node: NodeService, serving: Serving) => void;
 }
 

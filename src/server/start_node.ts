@@ -26,12 +26,12 @@ import { monitorHealth } from "./monitor_health.ts";
 
 export type { NodeSettings, TransportSettings } from "./settings.ts";
 
-/** How long a node that stops hands leadership over and answers what is under way, at the most. Milliseconds. */
+/** The time limit for a stopping node to transfer leadership and finish requests in flight. Milliseconds. */
 export const drainMs = 3000;
 
 /**
- * Starts a node. Disposing of what it returns answers all who wait, and lets go of ports and data. Throws a `ProaError`
- * that says what is in the way, and then leaves nothing running.
+ * Starts a node. Disposing of the result responds to waiting requests, and releases the ports and the data directory.
+ * If the start fails, throws a `ProaError` and leaves nothing running.
  */
 export async function startNode(settings: NodeSettings, around: Surroundings): Promise<Disposals> {
   const { data, id } = settings;
@@ -60,7 +60,7 @@ export async function startNode(settings: NodeSettings, around: Surroundings): P
   running.defer(() => {
     carrier.close();
   });
-  // Nodes with certificates know each other by them, on TCP.
+  // On TCP, certificates also authenticate peers.
   const isOpen = key === null && (secure === null || settings.transport.kind === "udp");
   const acceptsStrangers = (): boolean => isOpen && !isLoopback(listen().host);
   const node: Node = newNode(
@@ -91,7 +91,7 @@ export async function startNode(settings: NodeSettings, around: Surroundings): P
   running.defer(reportUnreachablePeers(peers, transport, logger));
   const parts = { node, secure, breakable, self, replicateHere: listen(), serviceHere, running };
   const service = await openClientPorts(settings, parts, around);
-  breakable?.orders.reload(); // what was ordered before this node could be told
+  breakable?.orders.reload(); // apply faults that were set before the port was open
   publish(settings, { self: addressesOf(self), listen: listen(), serviceHere }, logger);
   discovery.start(service.context.router.http);
   running.defer(() => {
@@ -125,7 +125,7 @@ export async function startNode(settings: NodeSettings, around: Surroundings): P
   return running.move();
 }
 
-/** What breaks the links of a node that was started for it; null for all others. */
+/** Sets up fault injection if the node was started with `--allow-faults`; otherwise returns null. */
 async function breakableBy(
   { id, allowFaults: directory = null, transport: { kind } }: NodeSettings,
   transport: Transport,
@@ -136,7 +136,7 @@ async function breakableBy(
   return makeBreakable(transport, { self: id, directory, kind, logger, program: self });
 }
 
-/** The certificates of a node, loaded with what speaks TLS; null for a node without. */
+/** Loads the TLS code and the node's certificates; null for a node without TLS. */
 async function secureBy(
   { tls = null }: NodeSettings,
   logger: Logger,
@@ -145,7 +145,7 @@ async function secureBy(
   return tls === null ? null : (await import("./secure_node.ts")).secureNode(tls, logger, membership);
 }
 
-/** Writes what the node tells into its log, in the same words. */
+/** Writes the node's events to its log. */
 function logEvents({ events }: Node, logger: Logger): void {
   const log = (event: NodeEvent): void => {
     logger.log("debug", textOf(event), { kind: event.kind });
@@ -154,18 +154,18 @@ function logEvents({ events }: Node, logger: Logger): void {
   events.onEvent(log);
 }
 
-/** A node that stops on purpose first hands over all groups that it leads, so that nobody has to wait for an election. */
+/** On a graceful stop, transfers leadership of every group that the node leads, which avoids an election timeout. */
 async function handOver(node: Node): Promise<void> {
   const groups = node.ledGroups.filter((group) => node.status(group).peers.some((peer) => peer.active));
   const ends = groups.map(async (group) => {
     const { promise, resolve } = Promise.withResolvers<undefined>();
     node.transferLeader(group, null, () => resolve(undefined));
-    await promise; // whatever came of it: an election does the same, only later
+    await promise; // the outcome is ignored: after a failure, an election chooses the leader
   });
   await Promise.all(ends);
 }
 
-/** Tells other commands, and whoever reads the log, that the node serves. */
+/** Announces that the node serves, in the node file for other commands and in the log. */
 function publish(
   { data, tls = null }: NodeSettings,
   { self, listen, serviceHere }: { readonly self: Server; readonly listen: HostPort; readonly serviceHere: HostPort },

@@ -21,7 +21,7 @@ export class CertificatePolicy {
     return this.memberProblem(member);
   }
 
-  /** Why a client is rejected on the service port or the etcd port; null if it may go on to authenticate. */
+  /** Why a client is rejected on the service port or the etcd port; null if it may proceed to authentication. */
   clientProblem({ certificate, certificateProblem }: ClientConnection, path: string): ProaError | null {
     const member = certificate === null ? null : memberNamedBy(certificate);
     const problem = member === null ? certificateProblem : this.memberProblem(member);

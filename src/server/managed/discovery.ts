@@ -22,7 +22,7 @@ export type Discovery =
   | { readonly kind: "cluster"; readonly offer: JoinOffer }
   /** A host that has proved that it has no data either. */
   | { readonly kind: "empty" }
-  /** Worth another attempt. */
+  /** A temporary failure: retry. */
   | { readonly kind: "unavailable"; readonly reason: string }
   | { readonly kind: "rejected"; readonly error: ProaError };
 
@@ -94,12 +94,12 @@ function rejected(message: string, hint: string): Discovery {
   return { kind: "rejected", error: new ProaError("TLS_FAILED", message, { hint }) };
 }
 
-/** The endpoint and the nonce keep an answer from being replayed for another host or at a later time. */
+/** The endpoint and the nonce prevent replaying a response for another host or at a later time. */
 function emptinessProof(token: JoinToken, endpoint: string, nonce: string): string {
   return proofOf(token, `empty ${endpoint.toLowerCase()} ${nonce}`);
 }
 
-/** Answers on the service port that this host has no data, and passes liveness probes. Returns a stop function. */
+/** Reports on the service port that this host has no data, and passes liveness probes. Returns a stop function. */
 export async function announceEmpty(
   listen: HostPort,
   advertised: string,

@@ -88,8 +88,8 @@ interface JoinPlan {
 }
 
 /**
- * Returns null if this host is to create the cluster. That requires every other host to prove that it has no data:
- * a host that does not answer may be a member of an existing cluster.
+ * Returns null if this host must create the cluster. That requires every other host to prove that it has no data: a
+ * host that does not respond may be a member of an existing cluster.
  */
 async function joinCluster(
   { others, mayCreate, token, request, timeoutMs }: JoinPlan,

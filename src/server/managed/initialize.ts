@@ -39,7 +39,7 @@ export async function initializeCluster(
     { name: initializedRecord, value: clusterId },
     tokenChange({ ...token, clusterId, expiresAt }),
   ]);
-  writeRules(writer, changes); // last, because it outdates the stamp of the entry
+  writeRules(writer, changes); // last, because it changes the auth revision that the entry is checked against
   await new Promise((resolve) => node.write(0, { commands: writer.take(), count: 3, stamp: rules.stamp }, resolve));
   if (node.records.get(initializedRecord)?.value === clusterId && node.rules(0).enabled) return token;
   throw new ProaError("LOCAL_RESOURCE", "Cannot initialize the cluster: the node did not accept the write", {

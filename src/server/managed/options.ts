@@ -1,4 +1,4 @@
-/** What the operator asks of a managed node, and the addresses that follow from it. */
+/** The options of a managed node, and the addresses derived from them. */
 import { networkInterfaces } from "node:os";
 import type { JoinToken } from "../../auth/join_token.ts";
 import type { ListenAddress } from "../../local/listen_address.ts";

@@ -86,7 +86,7 @@ function startUnmanaged(given: NodeSettings, options: ManagedOptions, around: Su
   return startNode(settings, { ...around, beforeListening });
 }
 
-/** Gives a CA to a node that has data already: the CA in its data, as after a restore, or a new one. */
+/** Sets up a CA for a node that already has data: the CA stored in that data, as after a restore, or a new one. */
 async function createPki(node: Node, settings: NodeSettings, options: ManagedOptions): Promise<never> {
   if (isAlone(node)) await waitUntilLeading(node);
   const stored = options.newCa ? null : authorityIn(node.records);

@@ -58,7 +58,7 @@ export class RunningReplica implements Replica {
   }
 
   onLeadershipChange(listener: (leadership: Leadership) => void): () => void {
-    // Listeners run outside the driver's turn, so they may call the replica and cannot corrupt it by throwing.
+    // Listeners run outside the driver's loop, so they may call the replica and cannot corrupt it by throwing.
     const deferred = (leadership: Leadership): void => {
       queueMicrotask(() => {
         if (this.listeners.has(deferred)) listener(leadership);

@@ -156,7 +156,7 @@ async function replicaSettingsOf(options: ReplicaOptions): Promise<NodeSettings>
   return { ...settings, limits };
 }
 
-/** Every turn of the driver, and so every call of `apply`, runs in a callback of this clock. */
+/** Every iteration of the driver's loop, and so every call of `apply`, runs in a callback of this clock. */
 function guardedClock(onError: (error: unknown) => void): Clock {
   const guard = (callback: () => void) => (): void => {
     try {
