@@ -4,8 +4,8 @@ import { mutant, type Mutant } from "./mutant.ts";
 export const datagramsMutants: readonly Mutant[] = [
   mutant("a late answer brings a session back", {
     file: "src/transport/udp/link.ts",
-    find: "    this.challenge = this.options.randomNumber(); // a late answer",
-    replace: "    // a late answer",
+    find: "    this.challenge = this.options.randomNumber(); // a late response",
+    replace: "    // a late response",
   }),
   mutant("a fragment is put where the one before belongs", {
     file: "src/transport/udp/assembly.ts",

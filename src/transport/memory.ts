@@ -1,6 +1,6 @@
 /**
- * A network inside one process, for tests: nothing moves until a test says so, and what it loses, repeats and reorders
- * follows from a seed. It knows no time and no connections.
+ * An in-process network for tests. Messages are delivered only when the test requests it, and a seed determines loss,
+ * duplication and reordering. It models neither time nor connections.
  */
 import { assert } from "../lib/assert.ts";
 import { ByteWriter } from "../lib/byte_writer.ts";
@@ -12,18 +12,18 @@ import { newTransportCounters, type Transport } from "./transport.ts";
 
 export interface MemoryNetworkOptions {
   readonly random: Random;
-  /** Of every node that is not attached with another: 32 hexadecimal digits. */
+  /** The default cluster id of attached nodes: 32 hexadecimal digits. */
   readonly clusterId: string;
-  /** Whether messages travel as frames, as on a real network, or as the very objects that were sent. */
+  /** Whether messages are encoded as frames, as on a real network, or passed by reference. */
   readonly encode: boolean;
 }
 
-/** How likely what happens to each message when its turn comes: probabilities from 0 to 1. */
+/** The probability of each fault for each delivery, from 0 to 1. */
 export interface NetworkFaults {
   readonly drop: number;
-  /** It is delivered, and again later. */
+  /** The message is delivered now and again later. */
   readonly duplicate: number;
-  /** Any message that waits goes first, instead of the oldest. */
+  /** A random queued message is delivered instead of the oldest. */
   readonly reorder: number;
 }
 
@@ -41,7 +41,7 @@ export class MemoryNetwork {
 
   constructor(private readonly options: MemoryNetworkOptions) {}
 
-  /** The transport of node `id`; one that it had before is closed, as if the node had started again. */
+  /** Creates the transport of node `id`. Closes its previous transport, as if the node had restarted. */
   attach(id: NodeId, clusterId = this.options.clusterId): Transport {
     this.transports.get(id)?.close();
     const link = {
@@ -59,7 +59,7 @@ export class MemoryNetwork {
     return transport;
   }
 
-  /** Loses everything from `from` to `to`, what is already in flight included, until {@link unblock} or {@link heal}. */
+  /** Drops all messages from `from` to `to`, including those in flight, until {@link unblock} or {@link heal}. */
   block(from: NodeId, to: NodeId): void {
     this.blocked.add(way(from, to));
   }
@@ -83,7 +83,7 @@ export class MemoryNetwork {
     this.packets.push({ from: 0, to, content: bytes });
   }
 
-  /** Settles the fate of one message; whatever its receiver sends in turn is queued. False when none was in flight. */
+  /** Delivers or drops one message, and queues any replies. Returns false if none was in flight. */
   deliverOne(): boolean {
     const { random } = this.options;
     if (this.packets.length === 0) return false;
@@ -96,7 +96,7 @@ export class MemoryNetwork {
     return true;
   }
 
-  /** Delivers until nothing is in flight. Nodes that never fall silent are a bug: it stops after `messagesMax`. */
+  /** Delivers until nothing is in flight. Fails after `messagesMax` messages, because endless traffic is a bug. */
   deliverAll(messagesMax = 1_000_000): void {
     for (let count = 0; this.deliverOne(); count++) assert(count < messagesMax, "the nodes never fall silent");
   }
@@ -107,7 +107,9 @@ export class MemoryNetwork {
     return true;
   }
 
-  /** Draws only where there is something to decide, so that a healthy network takes nothing from the seed. */
+  /**
+   * Consumes a random number only if `probability` is positive, so a healthy network leaves the generator unchanged.
+   */
   private happens(probability: number): boolean {
     return probability > 0 && this.options.random.next() < probability;
   }
@@ -119,7 +121,7 @@ interface Link {
   readonly clusterId: Uint8Array;
   readonly encode: boolean;
   readonly peers: () => ReadonlySet<NodeId>;
-  /** False when the packet was lost at once. */
+  /** Returns false if the packet was dropped immediately. */
   readonly post: (packet: Packet) => boolean;
   readonly leave: (transport: MemoryTransport) => void;
 }
@@ -163,7 +165,7 @@ class MemoryTransport implements Transport {
     if (content instanceof Uint8Array) this.counters.bytesSent += content.length;
   }
 
-  /** Null when the bytes are not a message for us, which is counted. */
+  /** Returns null, and counts the frame, if the bytes are not a valid message for this node. */
   private decode(bytes: Uint8Array): Message | null {
     const { self, clusterId, peers } = this.link;
     this.counters.bytesReceived += bytes.length;

@@ -1,7 +1,7 @@
-/** The port to the other nodes. It may drop, repeat and reorder; it never throws and never blocks. */
+/** The interface to the other nodes. It may drop, duplicate and reorder messages. It never throws or blocks. */
 import type { Message, NodeId } from "../raft/mod.ts";
 
-/** What the transport did and refused, ever rising. For status and metrics. */
+/** Monotonic counters for status and metrics. */
 export interface TransportCounters {
   messagesSent: number;
   messagesReceived: number;
@@ -9,43 +9,46 @@ export interface TransportCounters {
   bytesReceived: number;
   /** Messages that were not sent: the queue of the peer was full, the peer unreachable or unknown, or the frame too large. */
   messagesDropped: number;
-  /** Frames in our format that were damaged: length, checksum or content. */
+  /** Frames in our format with a corrupt length, checksum or content. */
   framesCorrupt: number;
   /** Bytes that were not for us: another protocol, version, cluster or receiver, or an unknown sender. */
   framesForeign: number;
-  /** Sessions with peers that began, where messages travel in datagrams; connections made, elsewhere. */
+  /** Sessions established over UDP, or outbound connections over TCP. */
   connectionsOpened: number;
   connectionsAccepted: number;
-  /** Connections of others that we closed: too many of them, or silent for too long. */
+  /** Inbound connections that this node closed because there were too many, or they were silent for too long. */
   connectionsRefused: number;
   datagramsSent: number;
   datagramsReceived: number;
-  /** Datagrams without an acknowledgement in time: what they held was sent again. */
+  /** Datagrams that were not acknowledged in time, and whose contents were retransmitted. */
   datagramsLost: number;
-  /** Datagrams that came twice, or so late that it cannot be known. */
+  /** Datagrams that were duplicates, or too old to rule that out. */
   datagramsRepeated: number;
-  /** Datagrams of a session that is over, or that never began: old ones, replayed ones, guesses. */
+  /** Datagrams of an ended or unknown session: delayed, replayed or forged. */
   datagramsStale: number;
-  /** Calls without a session, of which a few are answered: of peers that start, recordings of such calls, forgeries. */
+  /** Handshake requests without a session, whether genuine, replayed or forged. Responses to them are rate-limited. */
   greetingsReceived: number;
-  /** Frames that could not be put together: too large, too much at once, or never completed. */
+  /** Frames that could not be reassembled: too large, over the memory limit, or never completed. */
   framesUnfinished: number;
 }
 
 export interface Transport {
-  /** Hands messages over for delivery, each to its `to`. One call a turn, so that a transport can batch. Payloads are referenced until they left. */
+  /**
+   * Sends each message to its `to`. Called once per loop iteration, so that the transport can batch. Payloads are
+   * referenced until they are sent.
+   */
   send(messages: readonly Message[]): void;
   /**
-   * Called for each message that arrived whole and for us; what it throws is not caught. Set by the driver. Payloads
-   * are the callee's: they are views of a frame that is never written to, and keep at most twice its size alive.
+   * Called for each complete message to this node. Set by the driver; exceptions are not caught. The callee may keep
+   * payloads: they are views of an immutable frame, and retain at most twice the frame's size.
    */
   onMessage: (message: Message) => void;
   /** Called when a peer closed its connection and refuses a new one, which suggests a crash. Set by the driver. */
   onPeerDown?: (peer: NodeId) => void;
   readonly counters: Readonly<TransportCounters>;
-  /** Whether a connection to `peer` is up; always true where there are no connections. */
+  /** Whether a connection to `peer` is up; always true for a transport without connections. */
   connected(peer: NodeId): boolean;
-  /** What waits to be sent to `peer`, in bytes. Left out where nothing ever waits. */
+  /** The bytes queued for `peer`. Omitted by a transport without a queue. */
   queuedBytes?(peer: NodeId): number;
   /** Ends all delivery, in both directions. Messages sent afterwards are dropped. */
   close(): void;

@@ -1,6 +1,6 @@
 /**
- * The secret that all nodes of a cluster share, and what is made of it: never the secret itself, and a key of its own for
- * every purpose. Proves that a node belongs to the cluster; does not tell its nodes apart.
+ * The secret that all nodes of a cluster share. It is never used directly: each purpose has its own derived key. It
+ * proves that a node belongs to the cluster, but does not identify the node.
  */
 import { createCipheriv, createDecipheriv, createHmac, hkdfSync, timingSafeEqual } from "node:crypto";
 import { assert } from "../../lib/assert.ts";
@@ -8,18 +8,20 @@ import type { ByteWriter } from "../../lib/byte_writer.ts";
 import { CorruptError } from "../../lib/errors.ts";
 import { datagramHeadBytes, type DatagramHead, type Seal } from "../udp/datagram.ts";
 
-/** The least that a secret may have. Bytes. */
+/** The minimum length of a secret. Bytes. */
 export const secretBytesMin = 32;
 
 const keyBytes = 32;
 const tagBytes = 16;
 const noTag = new Uint8Array(tagBytes);
 const nonceBytes = 12;
-/** Keys that are kept, of both directions and of earlier incarnations; further ones are made again when they are needed. */
+/**
+ * The size of the key cache, for both directions and earlier incarnations. Evicted keys are derived again on demand.
+ */
 const keysMax = 64;
 
 export class ClusterKey {
-  /** Tells keys apart without telling them: 8 hexadecimal digits. */
+  /** Identifies the key without revealing it: 8 hexadecimal digits. */
   readonly fingerprint: string;
 
   /** `secret` has at least {@link secretBytesMin} bytes. */
@@ -28,7 +30,7 @@ export class ClusterKey {
     this.fingerprint = this.derive("fingerprint", new Uint8Array(0)).toString("hex").slice(0, 8);
   }
 
-  /** What only a holder of the key can say about `transcript` in `role`. 32 bytes. */
+  /** The HMAC of `transcript` under the key for `role`. 32 bytes. */
   proof(role: "dialer" | "acceptor", transcript: Uint8Array): Uint8Array {
     return new Uint8Array(
       createHmac("sha256", this.derive(role, new Uint8Array(0)))
@@ -53,9 +55,9 @@ export class ClusterKey {
 }
 
 /**
- * Encrypts and authenticates datagrams with AES-256-GCM. The key belongs to one `boot` of one sender to one receiver, and
- * there the number of the datagram is the nonce; see datagram_series.ts for why none is used twice. The head is authenticated
- * as it stands.
+ * Encrypts and authenticates datagrams with AES-256-GCM. Each key belongs to one sender, `boot` and receiver, and the
+ * datagram number is the nonce. ../udp/series.ts explains why no nonce repeats. The header is authenticated but not
+ * encrypted.
  */
 export class KeySeal implements Seal {
   readonly kind = 1;
@@ -90,9 +92,9 @@ export class KeySeal implements Seal {
     try {
       decipher.final();
     } catch {
-      return null; // the tag does not fit: the only thing that can fail here
+      return null; // a tag mismatch is the only possible failure here
     }
-    this.keep(head, key); // not before: forged incarnations would evict the keys of real ones
+    this.keep(head, key); // only after authentication: forged incarnations would evict the keys of real ones
     return body;
   }
 

@@ -5,17 +5,17 @@ import { quoteWord } from "../../lib/shell_quote.ts";
 import { decodeText } from "../../lib/text_encoding.ts";
 import { ClusterKey, secretBytesMin } from "./cluster_key.ts";
 
-/** Far above what a secret needs: a longer file was named by mistake, and is not read whole. Bytes. */
+/** A larger file was specified by mistake, and is not read in full. Bytes. */
 const fileBytesMax = 64 * 1024;
 const lineFeed = 0x0a;
 const carriageReturn = 0x0d;
-/** A secret that was typed or printed, such as hexadecimal digits and base64. */
+/** A printable ASCII secret, such as hexadecimal digits or base64. */
 const typedSecret = /^[\x21-\x7e]+$/;
 
 /**
- * The key in the file at `path`. A secret of printable characters is the same however the file was saved: with a byte-order
- * mark, in UTF-16, with blanks and line ends around it. Of any other content each byte counts, but for one line end after
- * it. Throws USAGE when there is none that will do.
+ * Reads the key in the file at `path`. For a printable secret, a byte-order mark, UTF-16 encoding and surrounding
+ * whitespace are ignored. For other content, every byte counts except one trailing line ending. Throws USAGE if the
+ * file holds no usable key.
  */
 export function readClusterKey(path: string): ClusterKey {
   const content = contentOf(path);
@@ -46,7 +46,7 @@ function withoutLineEnd(content: Uint8Array): Uint8Array {
   return content.subarray(0, end);
 }
 
-/** The content, up to one byte more than it may have. */
+/** Reads at most one byte more than the size limit. */
 function contentOf(path: string): Uint8Array {
   let descriptor: number | null = null;
   try {

@@ -1,7 +1,7 @@
 /**
- * The connections that peers, and unknown hosts, make to us: read, and only acknowledged now and then. One that sends
- * anything but frames for us is closed; one that sends nothing may stay as long as there is room: followers have nothing to
- * tell each other until there is an election, and then no time to connect.
+ * Inbound connections from peers and unknown hosts. The acceptor reads them and writes only periodic acknowledgements.
+ * It closes a connection that sends anything but frames for this node. An idle connection may stay while there is room:
+ * followers exchange nothing until an election, which leaves no time to connect.
  */
 import { createServer, type Socket } from "node:net";
 import { assert } from "../../lib/assert.ts";
@@ -18,61 +18,61 @@ import type { TransportCounters } from "../transport.ts";
 
 export interface AcceptorOptions {
   readonly receiver: FrameReceiver;
-  /** Others may speak, but do not take the room of peers. */
+  /** Other senders are accepted, but cannot displace the connections of these peers. */
   readonly peers: ReadonlyMap<NodeId, { readonly peer: TcpAddress }>;
-  /** What peers have to show in their certificates; null without TLS. */
+  /** Verifies the certificates of peers; null without TLS. */
   readonly tls: PeerTls | null;
-  /** What both ends have to prove; null where the cluster has no key. */
+  /** The cluster key handshake; null without a key. */
   readonly proof: HandshakeOptions | null;
-  /** Asked when listening begins. */
+  /** Called when listening begins. */
   readonly address: () => TcpAddress;
   readonly limits: TcpLimits;
   readonly logger: Logger;
   readonly counters: TransportCounters;
-  /** Called in the event that brought the bytes; what it throws is not caught. */
+  /** Called synchronously from the socket's data event. Exceptions are not caught. */
   readonly onMessage: (message: Message) => void;
 }
 
 interface Inbound {
-  /** With TLS, from the end of its handshake on, what carries the messages in it. */
+  /** With TLS, replaced by the TLS socket after its handshake. */
   socket: Socket;
   readonly address: string;
   readonly host: string;
   readonly reader: FrameReader;
-  /** The node that sends here: null until the first frame, then never another. */
+  /** The sending node: null until the first frame, then fixed. */
   sender: NodeId | null;
-  /** Null once both ends have proved that they know the cluster key, and where there is none. */
+  /** Null without a cluster key, and after both ends have proved that they know it. */
   handshake: AcceptorHandshake | null;
-  /** The node that proved it. */
+  /** The node that the handshake authenticated. */
   proven: NodeId | null;
   /**
-   * For how many sweeps we have waited for the end of the handshake or for the rest of a frame. Not for how long: while this process does not
-   * get to run, nobody reads what the peer has sent.
+   * The number of sweeps spent waiting for the end of the handshake or the rest of a frame. Sweeps are counted instead
+   * of time, because a paused process does not read what the peer has sent.
    */
   sweepsWaited: number;
-  /** Whether something arrived that was not acknowledged. */
+  /** Whether data has arrived since the last acknowledgement. */
   owesSign: boolean;
 }
 
-/** Says that what was sent has come; what it says does not matter. */
+/** The acknowledgement byte. Its value is ignored. */
 const sign = Uint8Array.of(0);
 
-/** When the system begins to ask whether a silent peer is still there. Milliseconds. */
+/** The idle time before TCP keep-alive probes start. Milliseconds. */
 const keepAliveMs = 10_000;
 
-/** Hosts of other clusters that are reported. */
+/** The maximum number of foreign hosts that are logged. */
 const otherClustersMax = 64;
 
 export class Acceptor {
   private readonly server = createServer((socket) => this.accept(socket));
-  /** In the order in which they came. */
+  /** Oldest first. */
   private readonly inbounds = new Set<Inbound>();
-  /** Whether hostile bytes were reported since the last sweep: they can come faster than a log should grow. */
+  /** Whether invalid input was logged since the last sweep. Limits the rate of warnings. */
   private warned = false;
-  /** Hosts from which frames of another cluster came: they go on until the configuration is corrected, and are reported once. */
+  /** Hosts that sent frames of another cluster. Each is logged once, because it retries until it is reconfigured. */
   private readonly otherClusters = new Set<string>();
   private closed = false;
-  /** Settles {@link listen}, which nothing else would if we are closed meanwhile. */
+  /** Settles {@link listen} if the acceptor is closed before the port is bound. */
   private endListen: () => void = () => undefined;
 
   constructor(private readonly options: AcceptorOptions) {}
@@ -138,7 +138,7 @@ export class Acceptor {
     else tls.accept(socket, (unwrapped, problem) => this.unwrap(inbound, unwrapped, problem));
   }
 
-  /** The handshake of TLS is over, or the peer speaks without it. */
+  /** Called after the TLS handshake, or when the peer turns out not to use TLS. */
   private unwrap(inbound: Inbound, socket: Socket, problem: string | null): void {
     if (socket !== inbound.socket) socket.on("error", () => undefined); // "close" of the connection follows
     inbound.socket = socket;
@@ -159,12 +159,13 @@ export class Acceptor {
   }
 
   /**
-   * A flood of connections must not keep a peer out: the newcomer stays, since a peer speaks at once, and of those
-   * that have not yet identified themselves the oldest goes, or else the oldest that is no peer of ours (yet).
+   * A connection flood must not lock out a peer. The new connection is kept, because a peer sends immediately. The
+   * oldest unidentified connection is closed, or else the oldest one from a node that is not a known peer.
    */
   private makeRoom(): void {
     const { peers } = this.options;
-    // Room for peers that reconnect faster than their old connections are noticed to be dead, and for unknown connections until they identify themselves.
+    // Leaves room for peers that reconnect before their old connections are detected as dead, and for unidentified
+    // connections.
     if (this.inbounds.size < 4 * peers.size + 16) return;
     const inbounds = [...this.inbounds];
     const dispensable =
@@ -191,7 +192,7 @@ export class Acceptor {
     if (frames > 0 || !wasPartial) inbound.sweepsWaited = 0;
   }
 
-  /** What follows the handshake; null as long as it is not over. */
+  /** Advances the handshake. Returns the bytes that follow it, or null if it is incomplete or has failed. */
   private prove(inbound: Inbound, handshake: AcceptorHandshake, chunk: Uint8Array): Uint8Array | null {
     const step = handshake.receive(chunk);
     if (step.kind === "refused") {
@@ -207,12 +208,12 @@ export class Acceptor {
   }
 
   /**
-   * The next message of `inbound`; null when there is none or no more will be read there. `newer` stands for one that a newer program
-   * has sent and this one does not know (rule X4): what comes after it may well be understood.
+   * The next message of `inbound`; null if there is none or the connection is closed. `newer` is an unknown message
+   * from a newer version (rule X4). It is skipped, because later messages may be readable.
    */
   private read(inbound: Inbound): Message | "newer" | null {
     const { counters } = this.options;
-    if (!this.inbounds.has(inbound)) return null; // closed by what the last message caused
+    if (!this.inbounds.has(inbound)) return null; // closed while the previous message was handled
     let decoded: DecodedFrame | null;
     try {
       decoded = inbound.reader.next();
@@ -246,8 +247,9 @@ export class Acceptor {
   }
 
   /**
-   * A peer has one connection to us: an older one is dead, and its end did not reach us. False for a sender whose certificate is
-   * of another node. One that is not known yet may have joined while this node was away.
+   * Assigns the connection to `sender` and closes that peer's older connection, which must be dead. Returns false if
+   * the certificate belongs to another node. An unknown sender is accepted: it may have joined while this node was
+   * down.
    */
   private identify(inbound: Inbound, sender: NodeId): boolean {
     const { peers, tls } = this.options;
@@ -265,18 +267,18 @@ export class Acceptor {
       if (other.sender === sender) this.drop(other);
     }
     inbound.sender = sender;
-    this.give(inbound); // at once: from now on it notices when the connection is cut
+    this.give(inbound); // immediately, so that the dialer can detect a dead connection from now on
     return true;
   }
 
-  /** A sign, unless the last one has not left yet. To peers only: others do not know what it is. */
+  /** Sends an acknowledgement, unless the previous one is still buffered. Unidentified connections get none. */
   private give(inbound: Inbound): void {
     if (inbound.sender === null || inbound.socket.writableLength > 0) return;
     inbound.owesSign = false;
     inbound.socket.write(sign);
   }
 
-  /** Cuts off a node of another cluster, and says so once for each host, of so many hosts at most that they cannot fill the log. */
+  /** Closes the connection of a foreign node. Logs once for each host, up to {@link otherClustersMax} hosts. */
   private cutOffStranger(inbound: Inbound, event: string, reason: string): void {
     const { otherClusters } = this;
     if (otherClusters.has(inbound.host) || otherClusters.size >= otherClustersMax) return this.drop(inbound);
@@ -289,7 +291,7 @@ export class Acceptor {
     this.drop(inbound);
   }
 
-  /** Seldom enough that hostile bytes cannot fill the log. */
+  /** Warns at most once per sweep, so that invalid input cannot flood the log. */
   private warn(inbound: Inbound, event: string, reason: string): void {
     this.options.logger.log(this.warned ? "debug" : "warn", event, { address: inbound.address, reason });
     this.warned = true;

@@ -1,6 +1,6 @@
 /**
- * Our connection to one peer: dialled again and again, and written to; of what comes back only counts that it comes. Drops
- * what would wait too long or weigh too much.
+ * The outbound connection to one peer, with automatic reconnects. Bytes from the peer serve only as acknowledgements.
+ * Messages are dropped if they would wait too long or exceed the queue limit.
  */
 import { connect, type Socket } from "node:net";
 import type { Logger } from "../../lib/logger.ts";
@@ -17,7 +17,7 @@ import type { TransportCounters } from "../transport.ts";
 export interface DialerOptions {
   readonly peer: TcpPeer;
   readonly clusterId: Uint8Array;
-  /** What both ends have to prove; null where the cluster has no key. */
+  /** The cluster key handshake; null without a key. */
   readonly proof: HandshakeOptions | null;
   /** Null without TLS. */
   readonly tls: PeerTls | null;
@@ -28,52 +28,52 @@ export interface DialerOptions {
   readonly onDown: () => void;
 }
 
-/** A connection that is up. What waits on it dies with it. */
+/** An established connection. Its queued messages are lost when it ends. */
 interface Link {
   readonly queue: SendQueue;
   readonly sinceMs: number;
   /** Whether a message was sent on it. */
   isUsed: boolean;
-  /** Whether the peer has ever acknowledged a byte: older programs do not. */
+  /** Whether the peer has sent an acknowledgement. Older versions send none. */
   givesSigns: boolean;
-  /** When the first message left of which no sign has come; null while there is none. */
+  /** When the oldest unacknowledged message was sent; null if there is none. */
   unheardSinceMs: number | null;
 }
 
 /**
- * How many times longer a connection on which nothing moves may last at most, twice as long after each that was given up:
- * where large packets vanish, the system finds out how small they must be, but that begins anew with each connection.
+ * The maximum multiplier of the stall timeout, which doubles after each abandoned connection. On a path that drops
+ * large packets, the kernel needs time to probe the MTU, and it starts over with each connection.
  */
 const patienceMax = 4;
 
-/** When the system begins to ask whether a silent peer is still there. Milliseconds. */
+/** The idle time before TCP keep-alive probes start. Milliseconds. */
 const keepAliveMs = 10_000;
 
 export class Dialer {
   /** Why the last connection or attempt ended. */
   lastFailure = "timeout";
-  /** The connection or the attempt at one; null while we wait to dial again. */
+  /** The connection or connection attempt; null during the backoff. */
   private socket: Socket | null = null;
   /** Null unless `socket` is connected. */
   private link: Link | null = null;
-  /** Ends the attempt, or the wait for the next. */
+  /** The timer of the connect timeout or of the backoff. */
   private timer: ReturnType<typeof setTimeout> | undefined;
   private backoffMs: number;
-  /** By how much the limit of time for a connection on which nothing moves is multiplied now. */
+  /** The current multiplier of the stall timeout. */
   private patience = 1;
   private closed = false;
   /** Whether a connection was established since {@link DialerOptions.onDown} was last called. */
   private wasUp = false;
   private hasWarned = false;
-  /** What the log says last: whether the peer is connected. */
+  /** Whether the peer was last logged as connected. */
   private saysConnected = false;
-  /** Whether `socket` speaks TLS. */
+  /** Whether `socket` uses TLS. */
   private isSecure = false;
-  /** Why TLS failed last, as it was looked into. */
+  /** The last TLS failure that was diagnosed. */
   private failure = "";
-  /** Whether the next attempt is made without TLS: the one before failed with it, as with a peer that does not speak it yet. */
+  /** Whether the next attempt skips TLS because the last TLS attempt failed: the peer may not have TLS enabled yet. */
   private isPlainNext = false;
-  /** Whether the peer hung up on our last messages without a sign that it took them, as one of another cluster does again and again. */
+  /** Whether the peer closed the last connection without acknowledging anything, as a node of another cluster does. */
   private isDoubted = false;
 
   constructor(private readonly options: DialerOptions) {
@@ -106,7 +106,10 @@ export class Dialer {
     socket.on("data", () => this.onSign(socket));
   }
 
-  /** Takes `message` for the next {@link flush}, or drops it: unreachable, too large, or too much waiting. */
+  /**
+   * Queues `message` for the next {@link flush}. Drops it if the peer is unreachable, it is too large, or the queue is
+   * full.
+   */
   post(message: Message): void {
     const { limits, counters, logger, peer } = this.options;
     const bytesBound = frameBytesBound(message);
@@ -128,8 +131,8 @@ export class Dialer {
   }
 
   /**
-   * Gives up a connection on which nothing moves although something waits, or of which no sign comes back: its peer is gone
-   * and nobody said so, or the way was cut for so long that the system will not try it again for as long.
+   * Abandons a connection whose writes are stalled or unacknowledged. Either the peer vanished without closing it, or a
+   * partition lasted so long that the kernel's backoff would double the outage.
    */
   sweep(nowMs: number): void {
     if (this.socket === null || this.link === null) return;
@@ -141,7 +144,7 @@ export class Dialer {
     this.lose(this.socket, isStuck ? "stuck" : "no sign");
   }
 
-  /** How long nothing may move. */
+  /** The current stall timeout. */
   private get limitMs(): number {
     return this.options.limits.drainTimeoutMs * this.patience;
   }
@@ -179,12 +182,12 @@ export class Dialer {
     socket.write(handshake.opening);
   }
 
-  /** All that a peer sends after its proof. */
+  /** Handles an acknowledgement, which is all that a peer sends after the handshake. */
   private onSign(socket: Socket): void {
     if (this.socket !== socket || this.link === null) return;
     this.isDoubted = false;
     this.say(true, {});
-    if (performance.now() - this.link.sinceMs > this.limitMs) this.patience = 1; // what went through is more than its first bytes
+    if (performance.now() - this.link.sinceMs > this.limitMs) this.patience = 1; // the connection has lasted
     this.link.givesSigns = true;
     this.link.unheardSinceMs = null;
   }
@@ -200,7 +203,7 @@ export class Dialer {
     this.lose(socket, reason);
   }
 
-  /** From now on messages leave. */
+  /** Marks the connection as ready for messages. */
   private open(socket: Socket): void {
     clearTimeout(this.timer);
     socket.setKeepAlive(true, keepAliveMs);
@@ -212,14 +215,14 @@ export class Dialer {
     if (!this.isDoubted) this.say(true, {});
   }
 
-  /** Ends `socket`, however that came, and dials again later. Does nothing for a socket that was lost before. */
+  /** Closes `socket` and schedules a reconnect. Does nothing if the socket is no longer the current one. */
   private lose(socket: Socket, reason: string): void {
     if (this.socket !== socket) return;
     this.lastFailure = reason;
     const lastedMs = this.link === null ? 0 : performance.now() - this.link.sinceMs;
     if (this.link === null) this.log("debug", "peer not reached", { reason });
     if (this.link === null && this.isSecure && !isUnreached(reason)) this.onTlsFailure(reason);
-    // Released programs hang up on a connection that carries nothing: it is made again at once, which is not worth a line in the log.
+    // Released versions close idle connections. The reconnect is immediate, so this is not logged.
     const isIdleEnd = this.link !== null && !this.link.isUsed && reason === "hung up";
     if (!isIdleEnd) this.say(false, { reason });
     if (this.link?.isUsed === true && !this.link.givesSigns) this.isDoubted = true;
@@ -233,7 +236,7 @@ export class Dialer {
     this.options.onDown();
   }
 
-  /** The peer was there, and there was no connection with TLS: it speaks none yet, or a certificate is wrong. */
+  /** The peer was reachable, but TLS failed: the peer has not enabled TLS yet, or a certificate is wrong. */
   private onTlsFailure(reason: string): void {
     const { tls, peer } = this.options;
     if (tls === null || this.closed) return;
@@ -247,14 +250,15 @@ export class Dialer {
 
   private redial(lastedMs: number): void {
     const { reconnectMinMs, reconnectMaxMs } = this.options.limits;
-    // A peer that hangs up at once (another cluster's, say) was not reached, or we would dial it without a pause.
+    // A short-lived connection, as to a node of another cluster, does not reset the backoff: that would cause a busy
+    // loop.
     if (lastedMs >= reconnectMaxMs) this.backoffMs = reconnectMinMs;
     const jitter = 0.5 + Math.random() / 2;
     this.timer = setTimeout(() => this.start(), this.backoffMs * jitter);
     this.backoffMs = Math.min(this.backoffMs * 2, reconnectMaxMs);
   }
 
-  /** Says in the log that the peer was connected or lost, where that is news. */
+  /** Logs that the peer connected or disconnected, if that differs from the last logged state. */
   private say(isConnected: boolean, fields: { readonly reason?: string }): void {
     if (this.saysConnected === isConnected) return;
     this.saysConnected = isConnected;
@@ -267,22 +271,22 @@ export class Dialer {
   }
 }
 
-/** Whether an attempt ended before the peer could say anything. */
+/** Whether an attempt failed before it reached the peer. */
 function isUnreached(reason: string): boolean {
   return ["ECONNREFUSED", "EHOSTUNREACH", "ENETUNREACH", "ENOTFOUND", "EAI_AGAIN", "closing"].includes(reason);
 }
 
-/** Kept free for heartbeats and votes, which must get through however much data waits. Bytes. */
+/** Reserved for heartbeats and votes, which must be sent however much data is queued. Bytes. */
 const reservedBytes = 1024 * 1024;
 
-/** What may wait together with `message`. Bytes. */
+/** The queue limit that applies to `message`. Bytes. */
 function roomFor(message: Message, { sendQueueBytesMax }: TcpLimits): number {
   return isUrgent(message) ? sendQueueBytesMax + reservedBytes : sendQueueBytesMax;
 }
 
 /**
- * Whether a dial to a port without a listener met itself: the system may pick that very port to dial from. It
- * would then keep the peer from ever binding it.
+ * Whether the socket connected to itself. That happens if the kernel picks the unbound destination port as the source
+ * port, and it would prevent the peer from binding that port.
  */
 function isOwnEcho(socket: Socket): boolean {
   return socket.localPort === socket.remotePort && socket.localAddress === socket.remoteAddress;

@@ -1,9 +1,9 @@
-/** What the errors of sockets say, and which of them a user gets to see. */
+/** Converts socket errors to codes and user-visible errors. */
 import { ProaError } from "../../lib/errors.ts";
 import { portInUse } from "../../lib/listen_errors.ts";
 import type { TcpAddress } from "./address.ts";
 
-/** The short name of a socket error, such as ECONNREFUSED; its message where it has none. */
+/** The code of a socket error, such as ECONNREFUSED; its message if it has no code. */
 export function errorCode(error: Error): string {
   return "code" in error && typeof error.code === "string" ? error.code : error.message;
 }

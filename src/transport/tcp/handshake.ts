@@ -1,6 +1,6 @@
 /**
- * How two ends of a connection prove to each other that they know the cluster key, before any message passes. Both draw
- * a random number, so that no recording helps: bytes in, bytes out, no socket.
+ * The handshake in which both ends prove that they know the cluster key, before any message is sent. Both contribute a
+ * random nonce, which prevents replay. This module does no I/O.
  *
  *     dialer    u32 magic   u32 from   u32 to   32 random bytes
  *     acceptor  32 random bytes   32 bytes of proof
@@ -12,7 +12,7 @@ import type { NodeId } from "../../raft/mod.ts";
 import type { ClusterKey } from "../keys/cluster_key.ts";
 
 const magic = 0x7072_6b31;
-/** So many that the first message is as long as the header of a frame: a node without a key sees at once that it is none. */
+/** Makes the first message as long as a frame header, so that a node without a key rejects it immediately. */
 const randomLength = 32;
 const proofLength = 32;
 const openingLength = 12 + randomLength;
@@ -24,7 +24,7 @@ export interface HandshakeOptions {
   readonly self: NodeId;
 }
 
-/** What came of the bytes so far: `refused` ends the connection; `rest` is what followed the handshake. */
+/** The result of the bytes so far. `refused` ends the connection; `rest` holds the bytes after the handshake. */
 export type HandshakeStep =
   | { readonly kind: "more"; readonly reply: Uint8Array | null }
   | { readonly kind: "done"; readonly reply: Uint8Array | null; readonly peer: NodeId; readonly rest: Uint8Array }
@@ -60,7 +60,7 @@ export class DialerHandshake {
   }
 }
 
-/** The side that was connected to. */
+/** The side that accepted the connection. */
 export class AcceptorHandshake {
   private readonly inbox = new ByteWriter(openingLength + proofLength);
   private readonly random = new Uint8Array(randomBytes(randomLength));

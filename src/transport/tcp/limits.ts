@@ -1,25 +1,27 @@
 /** The limits of the TCP transport, with their defaults. */
 
-/** Every queue and every wait of the transport. */
+/** All queue sizes and timeouts of the transport. */
 export interface TcpLimits {
-  /** The largest frame sent and accepted. At least one append of the most payload, with one payload of the largest size on top. Bytes. */
+  /** The largest frame sent or accepted. Must fit a full append plus one payload of the maximum size. Bytes. */
   readonly frameBytesMax: number;
-  /** What may wait for one peer; a peer that reads more slowly loses messages instead. At least one frame. Bytes. */
+  /** The send queue limit for one peer, beyond which messages are dropped. At least one frame. Bytes. */
   readonly sendQueueBytesMax: number;
-  /** The first wait before a lost connection is dialled again; it doubles with every failure. Milliseconds. */
+  /** The initial reconnect backoff. It doubles with every failure. Milliseconds. */
   readonly reconnectMinMs: number;
-  /** The longest such wait. Well below an election timeout, so that a peer that is back is not taken for dead. Milliseconds. */
+  /**
+   * The maximum backoff. Well below an election timeout, so that a restarted peer is not considered dead. Milliseconds.
+   */
   readonly reconnectMaxMs: number;
-  /** When an attempt to connect is given up. The handshakes that follow may take {@link drainTimeoutMs}. Milliseconds. */
+  /** The connect timeout. The handshakes that follow may take {@link drainTimeoutMs}. Milliseconds. */
   readonly connectTimeoutMs: number;
   /**
-   * When a connection on which no write completes, or from which no sign comes that it was read, is taken for dead and dialled
-   * again; the next one after twice as long, and so on up to four times, until one lasts. Milliseconds.
+   * The stall timeout: a connection with no completed write or no acknowledgement for this long is replaced. It doubles
+   * with each replacement, up to four times this value, until a connection lasts. Milliseconds.
    */
   readonly drainTimeoutMs: number;
-  /** When an accepted connection is closed that has not proved the key of the cluster, or not sent the rest of a frame. Milliseconds. */
+  /** How long an inbound connection may take to prove the cluster key, or to complete a frame. Milliseconds. */
   readonly silenceTimeoutMs: number;
-  /** How long a node that is no peer any more can still be sent to: long enough to tell it that it has left. Milliseconds. */
+  /** How long a removed peer stays reachable, so that it can be notified of its removal. Milliseconds. */
   readonly farewellMs: number;
 }
 
@@ -34,7 +36,7 @@ export const defaultTcpLimits: TcpLimits = {
   farewellMs: 60_000,
 };
 
-/** How often connections are looked for that are open and dead. Milliseconds. */
+/** The interval of the check for dead connections. Milliseconds. */
 export function sweepMs({ drainTimeoutMs, silenceTimeoutMs }: TcpLimits): number {
   return Math.min(drainTimeoutMs, silenceTimeoutMs) / 4;
 }

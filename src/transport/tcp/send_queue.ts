@@ -1,6 +1,6 @@
 /**
- * What waits to leave on one connection: heartbeats and votes overtake the entries that wait before them. It feeds the socket a little at a time and keeps the rest itself: a socket
- * would copy its whole backlog into one write and tell nothing until all of it has gone.
+ * The send queue of one connection, in which heartbeats and votes overtake queued entries. It writes to the socket in
+ * small pieces, because a socket would copy its whole backlog into one write and report no progress until that ends.
  */
 import type { Socket } from "node:net";
 import { ByteWriter } from "../../lib/byte_writer.ts";
@@ -8,29 +8,31 @@ import { RingQueue } from "../../lib/ring_queue.ts";
 import type { Message } from "../../raft/mod.ts";
 import { payloadsOf, writeFrameStart } from "../../wire/mod.ts";
 
-/** Payloads up to this size are copied after their head, since that costs less than a write of their own. Bytes. */
+/** Payloads up to this size are copied after their header, which is cheaper than a separate write. Bytes. */
 const copiedPayloadBytesMax = 16 * 1024;
-/** The largest single write, and about what the socket may hold: enough to keep the system busy. Bytes. */
+/**
+ * The largest single write, and the approximate limit of the socket's buffer: enough to keep the kernel busy. Bytes.
+ */
 const pieceBytesMax = 256 * 1024;
 
 /** A part of the stream. */
 interface Piece {
   readonly bytes: Uint8Array;
-  /** Whether a frame ends with it: only there may another frame come between. */
+  /** Whether the piece ends a frame. Urgent frames can be inserted only there. */
   readonly endsFrame: boolean;
 }
 
 export class SendQueue {
-  /** Small frames and heads that have not become a piece yet. */
+  /** Small frames and headers that have not been combined into a piece yet. */
   private readonly gathered = new ByteWriter(4096);
   /** Invariant: empty while the socket has room. */
   private readonly pieces = new RingQueue<Piece>();
   private piecesBytes = 0;
-  /** Whole frames that leave as soon as the frame that is leaving has ended. */
+  /** Complete frames to send as soon as the current frame ends. */
   private readonly urgent = new ByteWriter(1024);
-  /** Whether what the socket was given ends with the end of a frame. */
+  /** Whether the bytes written to the socket end at a frame boundary. */
   private isBetweenFrames = true;
-  /** When the system last took a piece, or was given one while it had none. */
+  /** When a write last completed, or started on an idle socket. */
   private progressMs = 0;
 
   constructor(
@@ -38,12 +40,14 @@ export class SendQueue {
     private readonly clusterId: Uint8Array,
   ) {}
 
-  /** All that has not left yet, in bytes. */
+  /** The number of unsent bytes. */
   get waitingBytes(): number {
     return this.gathered.length + this.urgent.length + this.piecesBytes + this.socket.writableLength;
   }
 
-  /** Queues the frame of `message` until {@link flush}, and tells how many bytes it has. Large payloads are not copied. */
+  /**
+   * Queues the frame of `message` until {@link flush}, and returns its size in bytes. Large payloads are not copied.
+   */
   add(message: Message): number {
     const payloads = payloadsOf(message);
     const writer = isUrgent(message) ? this.urgent : this.gathered;
@@ -63,7 +67,7 @@ export class SendQueue {
     this.feed();
   }
 
-  /** Whether something has waited for longer than `durationMs` while nothing left. */
+  /** Whether a write has been pending without progress for longer than `durationMs`. */
   stuckFor(durationMs: number, nowMs: number): boolean {
     return this.socket.writableLength > 0 && nowMs - this.progressMs > durationMs;
   }
@@ -78,7 +82,7 @@ export class SendQueue {
     }
   }
 
-  /** Makes what was gathered a piece. */
+  /** Turns the buffered bytes into a piece. */
   private cut({ endsFrame }: { readonly endsFrame: boolean }): void {
     if (this.gathered.length > 0) this.enqueue(this.gathered.take(), endsFrame);
   }
@@ -100,7 +104,7 @@ export class SendQueue {
     }
   }
 
-  /** What is to leave next; null if there is nothing. */
+  /** The next bytes to write; null if there are none. */
   private next(): Uint8Array | null {
     if (this.isBetweenFrames && this.urgent.length > 0) return this.urgent.take();
     const piece = this.pieces.shift();
@@ -118,8 +122,8 @@ export class SendQueue {
 }
 
 /**
- * Whether `message` may overtake others. What carries the log or asks about it keeps its order: a question about the end
- * of the window would be refused if it came before the entries in it.
+ * Whether `message` may overtake others. Messages that carry or probe the log stay in order: a probe of the end of the
+ * window would be rejected if it arrived before the entries in that window.
  */
 export function isUrgent(message: Message): boolean {
   return message.kind !== "AppendEntries" && message.kind !== "InstallSnapshot" && message.kind !== "Propose";

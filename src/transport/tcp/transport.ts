@@ -1,7 +1,7 @@
 /**
- * Messages over TCP, on `node:net`. Each node dials every peer and only sends there; on what it accepted it only
- * listens, so that neither side ever needs to agree on whose connection counts. What cannot be sent now is dropped and
- * counted, never kept: Raft sends it again, and knows better what by then.
+ * The TCP transport, on `node:net`. Each node sends only on the connections that it dials and receives only on those
+ * that it accepts, so peers never have to agree on one connection. A message that cannot be sent is dropped and
+ * counted, because Raft retransmits from its current state.
  */
 import { assert } from "../../lib/assert.ts";
 import type { Logger } from "../../lib/logger.ts";
@@ -20,13 +20,13 @@ export interface TcpOptions {
   readonly self: NodeId;
   /** 32 hexadecimal digits, the same on all nodes. */
   readonly clusterId: string;
-  /** Where peers reach this node; asked when listening begins. */
+  /** The bind address. Called when listening begins. */
   readonly listen: () => TcpAddress;
-  /** The other nodes, as far as they are known now: see {@link TcpTransport.setPeers}. */
+  /** The initial peers: see {@link TcpTransport.setPeers}. */
   readonly peers: readonly TcpPeer[];
-  /** What every node of the cluster has to know; null accepts every sender. */
+  /** The cluster key; null accepts every sender. */
   readonly key: ClusterKey | null;
-  /** What carries the connections; null, and left out, for plain TCP. */
+  /** Null or omitted for plain TCP. */
   readonly tls?: PeerTls | null;
   readonly limits: TcpLimits;
   readonly logger: Logger;
@@ -77,7 +77,7 @@ export class TcpTransport implements Transport {
     for (const { dialer } of this.dialers.values()) dialer.start();
   }
 
-  /** From now on these are the other nodes: new ones are dialled, those that moved dialled anew, those that left given up after a while. */
+  /** Replaces the peer list. Dials new and moved peers, and disconnects removed peers after a grace period. */
   setPeers(peers: readonly TcpPeer[]): void {
     const { self, limits, logger, tls = null } = this.options;
     const { counters, clusterId } = this;
@@ -131,7 +131,7 @@ export class TcpTransport implements Transport {
     this.acceptor.close();
   }
 
-  /** Looks for connections that are open and dead. */
+  /** Closes dead connections, and those to removed peers. */
   private sweep(): void {
     const nowMs = performance.now();
     for (const [id, untilMs] of this.leaving) {

@@ -1,33 +1,33 @@
 /**
- * Makes frames of what arrives in one session: joins fragments, puts ordered frames in order, leaves out what came
- * before. Pure: bytes and time go in, frames come out. What it keeps is bounded in bytes and in time.
+ * Reassembles the frames of one session: joins fragments, orders the ordered frames, and drops duplicates. It does no
+ * I/O and reads no clock. Its buffers are bounded in size and in time.
  */
 import { NumberWindow } from "./number_window.ts";
 import type { Piece } from "./sections.ts";
 import type { DatagramLimits } from "./limits.ts";
 
-/** A frame of which fragments have come. */
+/** A partially received frame. */
 interface Unfinished {
   readonly bytes: Uint8Array;
   readonly fragmentBytes: number;
   readonly isOrdered: boolean;
   readonly come: Uint8Array;
   missing: number;
-  /** When the last fragment came. */
+  /** When the latest fragment arrived. */
   progressAt: number;
 }
 
 export class Assembly {
-  /** Frames of which something is missing, by number; ordered ones below 0. */
+  /** Incomplete frames by number. The numbers of ordered frames are negated. */
   private readonly unfinished = new Map<number, Unfinished>();
   /** Ordered frames that are complete and wait for an earlier one. */
   private readonly held = new Map<number, Uint8Array>();
   private keptBytes = 0;
   /** The number of the ordered frame that is delivered next. */
   private next = 1;
-  /** Since when something is held. */
+  /** Since when the held frames have been waiting. */
   private heldSince = Infinity;
-  /** When to look for frames that stay incomplete. */
+  /** When to check for expired incomplete frames. */
   private unfinishedAt = Infinity;
   private readonly delivered = new NumberWindow();
 
@@ -36,18 +36,18 @@ export class Assembly {
       DatagramLimits,
       "frameBytesMax" | "assemblyBytesMax" | "frameKeepingBytes" | "assemblyMs" | "gapMs"
     >,
-    /** Given every frame, once, in a buffer of its own. */
+    /** Called once for each frame, with its own buffer. */
     private readonly deliver: (frame: Uint8Array) => void,
-    /** Called with what had to be thrown away. */
+    /** Called when a frame is dropped. */
     private readonly onDropped: () => void,
   ) {}
 
-  /** All that is kept, in bytes. */
+  /** The total buffered size in bytes. */
   get bytes(): number {
     return this.keptBytes;
   }
 
-  /** When {@link sweep} has something to do. */
+  /** When {@link sweep} must next be called. */
   get deadline(): number {
     return Math.min(this.unfinishedAt, this.held.size > 0 ? this.heldSince + this.limits.gapMs : Infinity);
   }
@@ -61,12 +61,12 @@ export class Assembly {
     else this.join(piece, now);
   }
 
-  /** No ordered frame below `number` will come any more. */
+  /** Records that the sender will send no more ordered frames below `number`. */
   raiseFloor(number: number, now: number): void {
     if (number > this.next) this.skipTo(number, now);
   }
 
-  /** Gives up frames that stay incomplete, and gaps that stay open. */
+  /** Drops expired incomplete frames, and skips gaps that have stayed open too long. */
   sweep(now: number): void {
     if (now >= this.unfinishedAt) this.forgetOld(now);
     if (this.held.size === 0 || now < this.heldSince + this.limits.gapMs) return;

@@ -1,29 +1,29 @@
 /**
- * How much may be in flight to one peer, how fast it may leave, and when something is taken for lost. Bends to loss but
- * never below a window with which a cluster works: links that lose a fifth of everything are what this transport is for.
+ * Congestion control for one peer: the window, pacing and the retransmission timeout. The window shrinks on loss, but
+ * never below the size that keeps a cluster working, because this transport is meant for links with 20% loss.
  */
 import type { LinkLimits } from "./limits.ts";
 
-/** What a window keeps of itself when datagrams were lost, or when nothing was heard at all. */
+/** The factors by which the window shrinks after a loss, and after repeated timeouts. */
 const shrinkOnLoss = 0.85;
 const shrinkOnSilence = 0.5;
-/** How much faster than the window allows datagrams may leave, so that pacing does not become a second window. */
+/** The pacing rate relative to one window per round trip. Above 1, so that pacing does not act as a second window. */
 const paceGain = 1.5;
-/** The first guess of a round trip: only the start of the first session knows nothing better. Milliseconds. */
+/** The round-trip estimate before the first measurement. Milliseconds. */
 const firstRoundTripMs = 10;
-/** What a moment may always send at once, in datagrams. */
+/** The burst that pacing always allows, in datagrams. */
 const burstDatagrams = 8;
 
 export class Congestion {
-  /** What may be in flight. Bytes. */
+  /** The congestion window. Bytes. */
   windowBytes: number;
   private isStarting = true;
   private roundTripMs = firstRoundTripMs;
   private varianceMs = firstRoundTripMs;
   private isMeasured = false;
-  /** Doubles while nothing is acknowledged. */
+  /** The backoff multiplier of the retransmission timeout. Doubles while nothing is acknowledged. */
   private patience = 1;
-  /** What may leave now. Bytes; below zero once a datagram has used more than there was. */
+  /** The pacing budget in bytes. Negative after a datagram has exceeded it. */
   private credit: number;
   private creditAt = 0;
 
@@ -38,14 +38,14 @@ export class Congestion {
     this.credit = this.burstBytes;
   }
 
-  /** How long after it was sent a datagram is taken for lost. */
+  /** The retransmission timeout. */
   get resendMs(): number {
     const { resendMinMs, resendMaxMs, ackDelayMs } = this.limits;
     const expected = Math.max(resendMinMs, this.roundTripMs + 4 * this.varianceMs + ackDelayMs);
     return Math.min(resendMaxMs, expected * this.patience);
   }
 
-  /** When the next datagram may leave. */
+  /** When pacing allows the next datagram. */
   mayLeaveAt(now: number): number {
     this.earn(now);
     return this.credit > 0 ? now : now + Math.max(1, -this.credit / this.bytesPerMs);
@@ -56,7 +56,7 @@ export class Congestion {
     this.credit -= bytes;
   }
 
-  /** `isFull`: the window was what held back more. Only then does it grow. */
+  /** `isFull`: the window was the bottleneck. It grows only in that case. */
   onAcknowledged(bytes: number, isFull: boolean): void {
     this.patience = 1;
     if (!isFull) return;
@@ -75,14 +75,14 @@ export class Congestion {
     this.roundTripMs += (sampleMs - this.roundTripMs) / 8;
   }
 
-  /** Something that was sent before its successors did not arrive. Called once for all that was lost in one flight. */
+  /** A datagram was lost while later ones arrived. Called once for all losses of one flight. */
   onLoss(): void {
     this.shrink(shrinkOnLoss);
   }
 
   /** Nothing was acknowledged in time. */
   onSilence(): void {
-    if (this.patience > 1) this.shrink(shrinkOnSilence); // a single lost datagram without successors is no sign of a crowd
+    if (this.patience > 1) this.shrink(shrinkOnSilence); // a single tail loss does not indicate congestion
     this.patience *= 2;
   }
 

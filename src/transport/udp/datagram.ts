@@ -1,13 +1,14 @@
 /**
- * A datagram as bytes: sender and receiver with their incarnations, its number, and a body that a seal protects.
- * It trusts nothing: what is not for us is foreign, what is damaged is corrupt, and both are dropped by the caller.
+ * The datagram format: sender and receiver with their incarnations, a sequence number, and a body protected by a seal.
+ * All input is untrusted. A datagram for another receiver is foreign, a malformed one is corrupt, and the caller drops
+ * both.
  *
  *     u16 magic   u8 version   u8 seal   16 bytes cluster id   u32 from   u32 to
- *     u64 boot     a random number of this link of the sender, see datagram_series.ts
- *     u64 token    what the receiver gave this link of the sender to know it by; 0 as long as it has none
+ *     u64 boot     a random number that identifies the sender's link, see series.ts
+ *     u64 token    the token that the receiver gave this link; 0 until it has one
  *     u64 number   counts the datagrams under this boot; never repeated
- *     body         sections, see datagram_sections.ts
- *     tag          the seal's: a checksum, or the proof of a key
+ *     body         sections, see sections.ts
+ *     tag          from the seal: a checksum, or an authentication tag
  */
 import { assert } from "../../lib/assert.ts";
 import { type ByteReader, u32At } from "../../lib/byte_reader.ts";
@@ -27,12 +28,12 @@ export interface DatagramHead {
 
 /** What protects a datagram. Sender and receiver must use the same kind. */
 export interface Seal {
-  /** What the head says about it. */
+  /** The value of the header's `seal` field. */
   readonly kind: number;
   readonly tagBytes: number;
-  /** The datagram whose head and body are in `writer`, protected and with its tag. Writes after them, and may change any of it. */
+  /** Seals the header and body in `writer`, and returns the datagram with its tag. May modify `writer`. */
   close(writer: ByteWriter, head: DatagramHead): Uint8Array<ArrayBuffer>;
-  /** The body, without head and tag; null when the datagram was changed, or made without the key. */
+  /** The body without header and tag; null if the datagram was modified, or created without the key. */
   open(datagram: Uint8Array, head: DatagramHead): Uint8Array | null;
 }
 
@@ -44,7 +45,7 @@ const fromOffset = 20;
 const magic = 0x7064;
 const version = 2;
 
-/** All of the head but the number: what datagrams of one incarnation to one receiver begin with, as long as the token stays. */
+/** The header without the number. It is constant for one incarnation, receiver and token. */
 export function datagramPrefix(
   head: Omit<DatagramHead, "number">,
   { clusterId, seal }: { readonly clusterId: Uint8Array; readonly seal: Seal },
@@ -67,19 +68,21 @@ export function writeDatagramHead(writer: ByteWriter, prefix: Uint8Array, number
   writer.u53(number);
 }
 
-/** The sender that `datagram` claims; 0 if it is too short. Nothing else of it is looked at. */
+/** The sender that `datagram` claims, unverified; 0 if the datagram is too short. */
 export function senderOf(datagram: Uint8Array): NodeId {
   return datagram.length < datagramHeadBytes ? 0 : u32At(datagram, fromOffset);
 }
 
-/** The number of `datagram`, which is not too short, if it begins with `prefix`; 0 if it does not, or has none. */
+/**
+ * The number of a datagram that begins with `prefix`; otherwise, or if it is invalid, 0. Requires a complete header.
+ */
 export function numberBehind(prefix: Uint8Array, datagram: Uint8Array): number {
   for (let i = 0; i < prefixBytes; i++) if (datagram[i] !== prefix[i]) return 0;
   const number = u32At(datagram, prefixBytes) * 0x1_0000_0000 + u32At(datagram, prefixBytes + 4);
   return Number.isSafeInteger(number) ? number : 0;
 }
 
-/** Judges the head of a datagram; the rest is not looked at. Throws {@link CorruptError} on one that is too short or has no number. */
+/** Validates only the header of a datagram. Throws {@link CorruptError} if it is too short or has no number. */
 export function readDatagramHead(
   reader: ByteReader,
   receiver: FrameReceiver & { readonly seal: Seal },
@@ -100,7 +103,7 @@ export function readDatagramHead(
 
 const checksumBytes = 4;
 
-/** Finds damage and nothing else: any host that can send to the port can compute it. */
+/** Detects only accidental corruption: any sender can compute the checksum. */
 export const checksumSeal: Seal = {
   kind: 0,
   tagBytes: checksumBytes,

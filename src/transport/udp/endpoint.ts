@@ -1,7 +1,6 @@
 /**
- * One node among peers that it reaches by datagrams: messages and time go in, datagrams come out, and the other way
- * round. Has no socket, no timer and no chance of its own, so that it runs in tests and in the simulator as it runs
- * anywhere else.
+ * The datagram protocol of one node: converts messages to datagrams and back. The socket, the timer and randomness are
+ * injected, so the same code runs in tests, in the simulator and in production.
  */
 import { assert } from "../../lib/assert.ts";
 import { ByteReader } from "../../lib/byte_reader.ts";
@@ -24,20 +23,20 @@ export interface EndpointOptions {
   readonly limits: DatagramLimits;
   readonly counters: TransportCounters;
   readonly logger: Logger;
-  /** A random integer above 0 and below 2^53 that cannot be guessed. */
+  /** An unpredictable random integer above 0 and below 2^53. */
   readonly randomNumber: () => number;
-  /** What it throws is not caught. */
+  /** Exceptions are not caught. */
   readonly onMessage: (message: Message) => void;
 }
 
-/** Lets datagrams leave for one peer. */
+/** Sends datagrams to one peer. */
 export type Leave = (to: NodeId, datagrams: readonly Uint8Array[]) => void;
 
-/** What the path to a peer carries. */
+/** The limits of the path to a peer. */
 export interface DatagramPath {
   /** The largest datagram. */
   readonly mtu: number;
-  /** The most that may be in flight: what the system keeps for a process that is busy. Bytes. */
+  /** The maximum bytes in flight: what the kernel buffers for a busy process. */
   readonly windowBytesMax: number;
 }
 
@@ -49,7 +48,7 @@ export class DatagramEndpoint {
 
   constructor(private readonly options: EndpointOptions) {}
 
-  /** Calls `id` from now on. */
+  /** Starts connecting to `id`. */
   addPeer(id: NodeId, { mtu, windowBytesMax }: DatagramPath, now: number): void {
     const { self, clusterId, seal, limits, counters, logger, randomNumber } = this.options;
     assert(id !== self, "a node is not its own peer");
@@ -74,7 +73,7 @@ export class DatagramEndpoint {
     this.links.set(id, link);
   }
 
-  /** Calls `id` no more, and is deaf to it; returns the last datagrams, which tell it. */
+  /** Stops sending to and receiving from `id`. Returns the final datagrams, which notify the peer. */
   removePeer(id: NodeId, now: number): readonly Uint8Array[] {
     const last = this.links.get(id)?.bye(now) ?? [];
     this.links.delete(id);
@@ -82,7 +81,7 @@ export class DatagramEndpoint {
     return last;
   }
 
-  /** The system does not let datagrams of so many bytes leave for `peer`: the next {@link flush} makes smaller ones. */
+  /** The kernel rejected a datagram of this size for `peer`. The next {@link flush} uses a smaller size. */
   refuse(peer: NodeId, datagramBytes: number): void {
     this.links.get(peer)?.refuse(datagramBytes);
   }
@@ -91,22 +90,22 @@ export class DatagramEndpoint {
     return this.links.get(peer)?.connected ?? false;
   }
 
-  /** Frames for `peer` that are not acknowledged, in bytes. */
+  /** The bytes of unacknowledged frames for `peer`. */
   queuedBytes(peer: NodeId): number {
     return this.links.get(peer)?.queuedBytes ?? 0;
   }
 
-  /** Bytes kept of frames that are not complete, of all peers. */
+  /** The bytes buffered for reassembly, for all peers. */
   get keptBytes(): number {
     return [...this.links.values()].reduce((bytes, link) => bytes + link.keptBytes, 0);
   }
 
   /**
-   * Lets a message leave that comes alone, and takes others for the next {@link flush}; those that cannot be sent now are
-   * dropped and counted. Returns when {@link flush} must be called because of them, at the latest.
+   * Sends a lone message immediately, and queues others for the next {@link flush}. Messages that cannot be queued are
+   * dropped and counted. Returns the deadline for calling {@link flush}.
    */
   send(messages: readonly Message[], now: number, leave: Leave): number {
-    const isOneEach = messages.length <= this.links.size; // or else some are for one peer, and share a datagram
+    const isOneEach = messages.length <= this.links.size; // otherwise some go to the same peer and can share a datagram
     let isPosted = false;
     for (const message of messages) {
       const datagram = this.take(message, { mayExpress: isOneEach, now });
@@ -117,8 +116,8 @@ export class DatagramEndpoint {
   }
 
   /**
-   * Takes in a datagram of any sender. Keeps views of it for no longer than the call. Returns when {@link flush} must be
-   * called because of it, at the latest.
+   * Processes a datagram from any sender, and keeps no view of it after the call. Returns the deadline for calling
+   * {@link flush}.
    */
   receive(datagram: Uint8Array, now: number): number {
     if (this.closed) return Infinity;
@@ -145,10 +144,7 @@ export class DatagramEndpoint {
     return link?.deadline(now) ?? Infinity;
   }
 
-  /**
-   * Makes what should leave now, for one peer after the other, and lets it leave before the next one's is made. Returns when it
-   * must be called again, at the latest.
-   */
+  /** Builds and sends the datagrams that are due, one peer at a time. Returns the deadline for the next call. */
   flush(now: number, leave: Leave): number {
     let next = Infinity;
     if (this.closed) return next;
@@ -164,14 +160,14 @@ export class DatagramEndpoint {
     return next;
   }
 
-  /** Takes in and sends nothing more; lets the last datagrams leave, which tell the peers. */
+  /** Stops sending and receiving, after final datagrams that notify the peers. */
   close(now: number, leave: Leave): void {
     if (this.closed) return;
     this.closed = true;
     for (const [to, link] of this.links) leave(to, link.bye(now));
   }
 
-  /** The datagram with which `message` leaves now; null where it was posted or dropped. */
+  /** The datagram that sends `message` immediately; null if the message was queued or dropped. */
   private take(
     message: Message,
     { mayExpress, now }: { readonly mayExpress: boolean; readonly now: number },
@@ -218,7 +214,7 @@ export class DatagramEndpoint {
   }
 }
 
-/** Whether a message belongs to a stream that is worth more in order; all others are worth most at once. */
+/** Whether a message must be delivered in order. All others are delivered as soon as they arrive. */
 function isBulk(message: Message): boolean {
   return message.kind === "AppendEntries" || message.kind === "InstallSnapshot" || message.kind === "Propose";
 }

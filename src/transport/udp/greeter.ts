@@ -1,27 +1,30 @@
 /**
- * When one peer is called, and which calls are answered. An answer goes to the peer's address, so unknown callers are answered in
- * small numbers and change nothing else: neither what is remembered of a peer that has been met, nor which incarnation it accepts.
+ * Schedules the hellos to one peer, and selects the hellos to respond to. Responses go to the peer's address, so those
+ * to unverified senders are rate-limited. Such senders change neither the state of a connected peer nor the accepted
+ * incarnation.
  */
 import type { DatagramLimits } from "./limits.ts";
 import type { Hello } from "./sections.ts";
 
-/** A hello but for our challenge. */
+/** A hello without our challenge. */
 export type Greeting = Pick<Hello, "isQuestion" | "answer" | "offer">;
 
-/** Unknown callers that are answered at a time: enough for a peer to get through while others pretend to be it. */
+/**
+ * The maximum responses to unverified senders in one batch: enough for a peer to get through while it is being spoofed.
+ */
 const strangersMax = 32;
 
 export class Greeter {
   private askAt: number;
   private askedAt = -Infinity;
   private sentAt = -Infinity;
-  /** The caller that has seen what we sent, and waits for an answer. */
+  /** The pending response to a verified sender, which has proved that it sees our datagrams. */
   private known: Omit<Greeting, "isQuestion"> | null = null;
-  /** Challenges of callers that have not: a random choice of those that have come since we answered last. */
+  /** A random sample of the challenges that unverified senders have sent since the last response. */
   private strangers: number[] = [];
   private strangersSeen = 0;
 
-  /** It begins to call at `now`. */
+  /** The first hello is due at `now`. */
   constructor(
     private readonly limits: Pick<DatagramLimits, "helloMs" | "helloGapMs">,
     private readonly randomNumber: () => number,
@@ -30,33 +33,33 @@ export class Greeter {
     this.askAt = now;
   }
 
-  /** When {@link take} has something to say. */
+  /** When {@link take} next returns a hello. */
   get deadline(): number {
     if (this.known === null && this.strangers.length === 0) return this.askAt;
     return Math.min(this.askAt, this.sentAt + this.limits.helloGapMs);
   }
 
-  /** Calls the peer as soon as the last call is old enough. */
+  /** Schedules a hello, at least `helloMs` after the previous one. */
   ask(now: number): void {
     this.askAt = Math.min(this.askAt, Math.max(now, this.askedAt + this.limits.helloMs));
   }
 
-  /** Asks at once, since the peer has been silent. */
+  /** Schedules an immediate hello, because the peer has been silent. */
   ping(now: number): void {
     this.askAt = now;
   }
 
-  /** The peer has answered. */
+  /** The peer has responded. */
   onAnswered(): void {
     this.askAt = Infinity;
   }
 
-  /** Answers a caller that has seen what we sent. */
+  /** Queues a response to a verified sender. */
   answerKnown(challenge: number, offer: number): void {
     this.known = { answer: challenge, offer };
   }
 
-  /** Answers a caller that may have seen nothing; perhaps, when there are many. */
+  /** Queues a response to an unverified sender. Under a flood, reservoir sampling selects the senders. */
   answerStranger(challenge: number): void {
     this.strangersSeen++;
     if (this.strangers.length < strangersMax) this.strangers.push(challenge);
@@ -66,7 +69,7 @@ export class Greeter {
     }
   }
 
-  /** What must be said now. `hasMet`: no answer of the peer is missing. `offer` is for unknown callers. */
+  /** The hellos that are due. `hasMet`: no response of the peer is outstanding. `offer` is for unverified senders. */
   take(now: number, { hasMet, offer }: { readonly hasMet: boolean; readonly offer: number }): Greeting[] {
     if (now < this.deadline) return [];
     const isQuestion = !hasMet || now >= this.askAt;

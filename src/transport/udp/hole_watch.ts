@@ -1,15 +1,17 @@
 /**
- * Finds out that the path to a peer silently drops large datagrams: every large one is lost, and what is sent
- * after it arrives. Where all kinds are lost, or a large one ever arrives, it finds nothing.
+ * Detects an MTU black hole on the path to a peer: every large datagram is lost while later ones arrive. It reports
+ * nothing if all sizes are lost, or if a large datagram arrives.
  */
 import { safeDatagramBytes } from "./limits.ts";
 import { isAcknowledged, type Ack } from "./sections.ts";
 
-/** So many large ones in a row are no chance, where others arrive: not in a minute on a link that loses a third of everything. */
+/**
+ * This many consecutive losses of large datagrams, while others arrive, are unlikely within a minute even at 33% loss.
+ */
 const lostInRow = 12;
 
 export class HoleWatch {
-  /** The numbers of large datagrams that were taken for lost since one has arrived; the newest few. */
+  /** The numbers of the latest large datagrams that were declared lost since one last arrived. */
   private lost: number[] = [];
 
   onLost({ number, datagramBytes }: { readonly number: number; readonly datagramBytes: number }): void {
@@ -22,7 +24,7 @@ export class HoleWatch {
     if (datagramBytes > safeDatagramBytes) this.lost = [];
   }
 
-  /** Whether there is a hole, as `ack` shows. One that was only late proves that there is none. */
+  /** Whether `ack` confirms a black hole. A large datagram that was merely late disproves it. */
   isFound(ack: Ack): boolean {
     if (this.lost.some((number) => isAcknowledged(ack, number))) this.lost = [];
     return this.lost.length === lostInRow && this.lost.every((number) => number < ack.highest);

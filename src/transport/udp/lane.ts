@@ -1,17 +1,17 @@
-/** Frames of one kind that wait to leave for one peer, in order, and their pieces that have to leave again. Sends nothing. */
+/** The queue of one kind of frames for one peer, in order, with the pieces to retransmit. It does no I/O. */
 import { RingQueue } from "../../lib/ring_queue.ts";
 import { fragmentSectionBytes, frameSectionBytes, type Piece } from "./sections.ts";
 
-/** A frame until all its pieces are acknowledged or it is given up. */
+/** A frame that is kept until all its pieces are acknowledged or it is abandoned. */
 export interface OutFrame {
   readonly number: number;
   readonly isOrdered: boolean;
   readonly bytes: Uint8Array;
   readonly fragmentBytes: number;
   readonly pieceCount: number;
-  /** When it is given up, if no further piece arrives. */
+  /** When the frame is abandoned, unless another piece is acknowledged. */
   expiresAt: number;
-  /** By piece: 1 once it has arrived. */
+  /** For each piece: 1 once it is acknowledged. */
   readonly arrived: Uint8Array;
   missing: number;
   isGivenUp: boolean;
@@ -23,7 +23,7 @@ export interface OutPiece {
   readonly which: number;
 }
 
-/** What waits, before it is cut into pieces. */
+/** A queued frame that has not been fragmented yet. */
 interface Waiting {
   readonly bytes: Uint8Array;
   readonly expiresAt: number;
@@ -32,12 +32,12 @@ interface Waiting {
 export class Lane {
   private readonly waiting = new RingQueue<Waiting>();
   private readonly again = new RingQueue<OutPiece>();
-  /** The frame whose pieces leave now, and how many of them have. */
+  /** The frame that is being sent, and how many of its pieces have been sent. */
   private current: OutFrame | null = null;
   private sentPieces = 0;
-  /** The next of them, once it was asked for. */
+  /** The next piece of that frame, once {@link peek} has returned it. */
   private next: OutPiece | null = null;
-  /** Ordered frames from the first that has not arrived on. */
+  /** The ordered frames, starting with the oldest unacknowledged one. */
   private readonly opened = new RingQueue<OutFrame>();
   private openBytes = 0;
   private nextNumber = 1;
@@ -46,22 +46,22 @@ export class Lane {
     private readonly options: {
       readonly isOrdered: boolean;
       /**
-       * How long a frame waits for its turn at most, and then once more how long for each next piece to arrive: were it one
-       * time for all, a long queue would begin each frame when it is about to expire, and a slow path end it when half of it has
-       * arrived, and none would ever arrive whole. Milliseconds.
+       * The maximum time in the queue and, separately, between acknowledged pieces, in milliseconds. With one total
+       * limit, a long queue would start each frame just before it expires, and a slow path would abandon it halfway, so
+       * no frame would ever arrive complete.
        */
       readonly lifeMs: number;
       /** Room for sections in a datagram. */
       readonly bodyBytesMax: number;
-      /** What the receiver keeps for frames that are not complete, and what one counts there beside its bytes. */
+      /** The receiver's reassembly limit, and the overhead that it counts for each frame. */
       readonly openBytesMax: number;
       readonly frameKeepingBytes: number;
-      /** A frame has left the lane, because it arrived or because its time was over. */
+      /** Called when a frame is acknowledged or abandoned. */
       readonly onGone: (bytes: number, isGivenUp: boolean) => void;
     },
   ) {}
 
-  /** No ordered frame below this number is of interest any more. */
+  /** The lowest number of an ordered frame that may still be sent. */
   floor(now: number): number {
     const first = this.opened.peek();
     if (first === undefined) return this.nextNumber;
@@ -73,18 +73,18 @@ export class Lane {
     this.waiting.push({ bytes, expiresAt: now + this.options.lifeMs });
   }
 
-  /** Whether the receiver keeps a frame of so many bytes, should an earlier one be missing. */
+  /** Whether the receiver can buffer a frame of this size while an earlier one is missing. */
   hasRoomFor(frameBytes: number): boolean {
     const { isOrdered, openBytesMax } = this.options;
     return !isOrdered || this.openBytes === 0 || this.openBytes + this.keptBytesOf(frameBytes) <= openBytesMax;
   }
 
-  /** Takes a whole frame that leaves now, where nothing waits and there is room. */
+  /** Registers an unfragmented frame that is sent immediately. Requires an empty queue and room at the receiver. */
   express(bytes: Uint8Array, now: number): OutPiece {
     return { frame: this.open(bytes, now), which: 0 };
   }
 
-  /** The piece that should leave next; null when there is none. */
+  /** The next piece to send; null if there is none. */
   peek(now: number): OutPiece | null {
     if (this.isIdle) return null;
     for (let piece = this.again.peek(); piece !== undefined; piece = this.again.peek()) {
@@ -98,17 +98,17 @@ export class Lane {
     return this.next;
   }
 
-  /** Whether nothing is here that has to leave, or may have to. */
+  /** Whether nothing is queued for sending or retransmission. */
   get isIdle(): boolean {
     return !this.isSending && this.waiting.length === 0 && this.again.length === 0;
   }
 
-  /** Whether {@link current} has pieces that have never left. */
+  /** Whether {@link current} has pieces that were never sent. */
   private get isSending(): boolean {
     return this.current !== null && !this.current.isGivenUp && this.sentPieces < this.current.pieceCount;
   }
 
-  /** What {@link peek} returned has left. */
+  /** Records that the piece from {@link peek} was sent. */
   shift(piece: OutPiece): void {
     if (piece === this.next) {
       this.next = null;
@@ -130,7 +130,7 @@ export class Lane {
     this.close();
   }
 
-  /** Gives up everything but what is in flight. */
+  /** Abandons everything that is not in flight. */
   clear(): void {
     for (let frame = this.waiting.shift(); frame !== undefined; frame = this.waiting.shift()) {
       this.options.onGone(frame.bytes.length, true);
@@ -195,7 +195,7 @@ export class Lane {
     if (frame.missing > 0 && frame.expiresAt <= now) this.giveUp(frame);
   }
 
-  /** Sends no more of `frame`, unless it has arrived. */
+  /** Stops sending `frame`. Does nothing if it is fully acknowledged. */
   giveUp(frame: OutFrame): void {
     if (frame.isGivenUp || frame.missing === 0) return;
     frame.isGivenUp = true;
@@ -203,7 +203,7 @@ export class Lane {
     this.close();
   }
 
-  /** Forgets the ordered frames at the front that have arrived or were given up. */
+  /** Removes acknowledged and abandoned frames from the front of the ordered frames. */
   private close(): void {
     for (let frame = this.opened.peek(); frame !== undefined; frame = this.opened.peek()) {
       if (frame.missing > 0 && !frame.isGivenUp) return;

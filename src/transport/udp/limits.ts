@@ -1,59 +1,67 @@
-/** Every queue, window and wait of messages in datagrams, with its unit and its reason. */
+/** The queue sizes, windows and timeouts of the UDP transport. */
 
 export interface DatagramLimits {
-  /** The largest frame sent and accepted. At least one append of the most payload, with one payload of the largest size on top. Bytes. */
+  /** The largest frame sent or accepted. Must fit a full append plus one payload of the maximum size. Bytes. */
   readonly frameBytesMax: number;
-  /** What may wait for one peer, sent and not acknowledged included; beyond it messages are lost. At least one frame. Bytes. */
+  /**
+   * The limit of queued and unacknowledged data for one peer, beyond which messages are dropped. At least one frame.
+   * Bytes.
+   */
   readonly sendQueueBytesMax: number;
-  /** What is kept of the frames of one peer that are not complete or not in turn. The sender keeps to it, too. At least two frames. Bytes. */
+  /**
+   * The buffer for one peer's incomplete and out-of-order frames. The sender also respects it. At least two frames.
+   * Bytes.
+   */
   readonly assemblyBytesMax: number;
-  /** What one frame counts there beside its bytes, so that small ones are bounded, too. Bytes. */
+  /** The overhead counted for each buffered frame, which bounds the number of small frames. Bytes. */
   readonly frameKeepingBytes: number;
-  /** When a frame is given up of which no further fragment comes. Milliseconds. */
+  /** How long an incomplete frame is kept without a new fragment. Milliseconds. */
   readonly assemblyMs: number;
-  /** How long ordered frames wait for a missing one that the sender has given up unheard. Milliseconds. */
+  /** How long ordered frames wait for a missing one, in case the notice that it was abandoned is lost. Milliseconds. */
   readonly gapMs: number;
-  /** When a frame with entries is no longer sent again unless more of it arrives: by then the leader has begun anew. Milliseconds. */
+  /**
+   * How long a frame with entries is retransmitted without progress. By then the leader has resent them. Milliseconds.
+   */
   readonly bulkLifeMs: number;
-  /** The same for all others, which are repeated by a newer one anyway. Milliseconds. */
+  /** The same for other frames, which newer ones supersede. Milliseconds. */
   readonly urgentLifeMs: number;
-  /** What may be in flight to one peer at first, and at least. Bytes. */
+  /** The initial and minimum congestion window. Bytes. */
   readonly windowBytesMin: number;
   /** Urgent messages may exceed the window by this, so that no backlog silences a leader. Bytes. */
   readonly urgentBytesMax: number;
-  /** No datagram is taken for lost earlier, since the other side may be writing to its disk. Milliseconds. */
+  /** The minimum retransmission timeout. It allows for a receiver that is writing to its disk. Milliseconds. */
   readonly resendMinMs: number;
-  /** The longest wait before a datagram without an answer is sent again. Milliseconds. */
+  /** The maximum retransmission timeout. Milliseconds. */
   readonly resendMaxMs: number;
-  /** How long an acknowledgement waits for something to travel with. Well below {@link resendMinMs}. Milliseconds. */
+  /** How long an acknowledgement waits to be piggybacked. Well below {@link resendMinMs}. Milliseconds. */
   readonly ackDelayMs: number;
-  /** How often a peer is called that has not answered yet. Milliseconds. */
+  /** The interval of hellos to a peer that has not responded. Milliseconds. */
   readonly helloMs: number;
-  /** The least time between two answers to unknown senders. Milliseconds. */
+  /** The minimum interval between responses to unverified senders. Milliseconds. */
   readonly helloGapMs: number;
-  /** When a silent peer is asked whether it is still there. Milliseconds. */
+  /** The silence after which a peer is pinged. Milliseconds. */
   readonly pingMs: number;
-  /** When a peer that stays silent is taken for gone. Milliseconds. */
+  /** The silence after which a peer is considered disconnected. Milliseconds. */
   readonly silenceMs: number;
-  /** How long a node that is no peer any more can still be sent to: long enough to tell it that it has left. Milliseconds. */
+  /** How long a removed peer stays reachable, so that it can be notified of its removal. Milliseconds. */
   readonly farewellMs: number;
 }
 
-/** The largest datagram that passes everywhere, tunnels included. Bytes. */
+/** The largest datagram that fits any path, including tunnels. Bytes. */
 export const safeDatagramBytes = 1200;
-/** The largest that macOS sends, unless its setting `net.inet.udp.maxdgram` says otherwise. Bytes. */
+/** The largest datagram that macOS sends with the default `net.inet.udp.maxdgram`. Bytes. */
 export const macDatagramBytes = 9216;
-/** What is sent where the system refuses larger datagrams: the largest of these that is smaller. The last one every host takes. Bytes. */
+/** The fallback sizes if the kernel rejects a datagram as too large. Every host accepts the last one. Bytes. */
 const smallerSizes = [macDatagramBytes, safeDatagramBytes, 548];
 
-/** The size to go on with where datagrams of `refusedBytes` are refused; null where none is left. */
+/** The largest fallback size below `refusedBytes`; null if there is none. */
 export function smallerDatagram(refusedBytes: number): number | null {
   return smallerSizes.find((size) => size < refusedBytes) ?? null;
 }
 
 /** The limits of one link. */
 export interface LinkLimits extends DatagramLimits {
-  /** The most that may be in flight: what the system keeps for a process that is busy. Bytes. */
+  /** The maximum bytes in flight: what the kernel buffers for a busy process. */
   readonly windowBytesMax: number;
 }
 

@@ -1,10 +1,10 @@
 /**
- * Everything between us and one peer: the greeting that makes two incarnations known to each other, and then frames in both directions.
- * Pure: datagrams, frames and time go in, datagrams and frames come out; its owner has the socket and the timer.
+ * The link to one peer: a handshake between two incarnations, then frames in both directions. It does no I/O and reads
+ * no clock; its owner has the socket and the timer.
  *
- * The greeting: each side sends a hello with a random challenge, and answers the other's challenge with an offer of a
- * token. An offer counts only with the right answer, a datagram only with the token of the session. So neither can be
- * taken from a recording, and only a host that sees the datagrams can make one.
+ * In the handshake, each side sends a hello with a random challenge, and responds to the other's challenge by offering
+ * a token. An offer is valid only with the right response, and a datagram only with the session's token. Neither can be
+ * replayed, and only a host that sees the datagrams can forge one.
  */
 import { ByteWriter } from "../../lib/byte_writer.ts";
 import type { NodeId } from "../../raft/mod.ts";
@@ -36,54 +36,56 @@ export interface LinkOptions {
   readonly mtu: number;
   readonly limits: LinkLimits;
   readonly counters: TransportCounters;
-  /** A random integer above 0 and below 2^53 that cannot be guessed. */
+  /** An unpredictable random integer above 0 and below 2^53. */
   readonly randomNumber: () => number;
   readonly onFrame: (frame: Uint8Array) => void;
   readonly onConnected: (isConnected: boolean) => void;
-  /** No datagram of that size gets through: smaller ones are sent from now on. Bytes. */
+  /** Called when the link falls back to smaller datagrams. Sizes are in bytes. */
   readonly onShrink: (
     reason: "vanish" | "are refused",
     sizes: { readonly before: number; readonly now: number },
   ) => void;
 }
 
-/** What the peer knows us by. */
+/** The outgoing session, with the token that the peer gave us. */
 interface Outgoing {
   readonly peerBoot: number;
   readonly token: number;
-  /** What datagrams to it begin with. */
+  /** The header prefix of datagrams to the peer. */
   readonly prefix: Uint8Array;
   readonly outbox: Outbox;
 }
 
-/** So many datagrams of no session are unsealed between two flushes: a peer that calls is among them, or calls again. */
+/**
+ * The maximum datagrams without a session that are unsealed between two flushes. A real peer that is dropped retries.
+ */
 const strangersMax = 500;
 
 export class DatagramLink {
   private readonly sessions: Sessions;
   private outgoing: Outgoing | null = null;
   private readonly series: DatagramSeries;
-  /** Ours, which the peer has to answer; a new one once it has. */
+  /** Our challenge to the peer. It is replaced once the peer has responded. */
   private challenge: number;
   private readonly greeter: Greeter;
-  /** Leave with the next datagrams, one each. */
+  /** The hellos to send, one in each of the next datagrams. */
   private greetings: Greeting[] = [];
-  /** When an acknowledgement must leave. */
+  /** When an acknowledgement must be sent. */
   private ackAt = Infinity;
   private heardAt = -Infinity;
   private pingAt = Infinity;
-  /** The largest that is sent now. */
+  /** The current maximum datagram size. */
   private mtu: number;
-  /** The size of a datagram that the system has refused since the last {@link flush}; 0 if there is none. */
+  /** The size of a datagram that the kernel has rejected since the last {@link flush}; 0 if there is none. */
   private refusedBytes = 0;
   private saysBye = false;
-  /** Datagrams of no session since the last {@link flush}. */
+  /** The number of datagrams without a session since the last {@link flush}. */
   private strangersSeen = 0;
   private readonly writer = new ByteWriter(2048);
-  /** What datagrams begin with while the peer does not know us. */
+  /** The header prefix while the peer has given us no token. */
   private readonly strangerPrefix: Uint8Array;
 
-  /** It begins to call at `now`. */
+  /** The first hello is due at `now`. */
   constructor(
     private readonly options: LinkOptions,
     now: number,
@@ -108,19 +110,19 @@ export class DatagramLink {
     return this.outgoing?.outbox.queuedBytes ?? 0;
   }
 
-  /** Bytes kept of frames that are not complete. */
+  /** The bytes buffered for reassembly. */
   get keptBytes(): number {
     return this.sessions.current?.assembly.bytes ?? 0;
   }
 
-  /** Takes a frame for the next {@link flush}; false when the peer is not there, or too much waits. */
+  /** Queues a frame for the next {@link flush}. Returns false if the peer is disconnected or the queue is full. */
   post(frame: Uint8Array, isOrdered: boolean, now: number): boolean {
     return this.outgoing?.outbox.post(frame, isOrdered, now) ?? false;
   }
 
   /**
-   * The datagram in which `frame` leaves now; null where it has to be posted, because others are before it, or it does not
-   * fit. A message that comes alone takes this short path: its latency includes all that is done before it leaves.
+   * The fast path for a lone message, which minimizes its latency. Returns the datagram that sends `frame` now, or null
+   * if the frame must be queued because others precede it or it does not fit.
    */
   express(frame: Uint8Array, isOrdered: boolean, now: number): Uint8Array | null {
     const { outgoing, writer } = this;
@@ -130,7 +132,7 @@ export class DatagramLink {
     return this.seal(head, outgoing.outbox.express(frame, isOrdered, { writer, now }), now);
   }
 
-  /** The system has refused a datagram of so many bytes. One that was made before datagrams became smaller says nothing new. */
+  /** The kernel rejected a datagram of this size. Ignored if the link has already fallen back to a smaller size. */
   refuse(datagramBytes: number): void {
     if (datagramBytes <= this.mtu) this.refusedBytes = datagramBytes;
   }
@@ -146,8 +148,8 @@ export class DatagramLink {
   }
 
   /**
-   * Whether a datagram for us is worth to be unsealed, as far as its head tells; what is not is counted. Unsealing costs
-   * more than all else, and neither what is replayed by the thousand nor unknown senders may keep a node from its work.
+   * Decides from the header whether to unseal a datagram, and counts those that are skipped. Unsealing is the most
+   * expensive step, so replays and unknown senders must not be able to occupy the node with it.
    */
   expects({ boot, token, number }: DatagramHead, now: number): boolean {
     const { counters, limits } = this.options;
@@ -163,7 +165,7 @@ export class DatagramLink {
     return false;
   }
 
-  /** The head that all datagrams of the accepted incarnation share; null for any other, which has to be read. */
+  /** The header of a datagram of the current session, by prefix comparison; null for others, which must be parsed. */
   headOf(datagram: Uint8Array): DatagramHead | null {
     const { current } = this.sessions;
     if (current === null) return null;
@@ -172,7 +174,7 @@ export class DatagramLink {
     return { from: this.options.peer, to: this.options.self, boot: current.boot, token: current.token, number };
   }
 
-  /** Takes in a datagram that {@link expects} has let through and whose body, unsealed, is `body`. Throws a `CorruptError`. */
+  /** Processes a datagram that {@link expects} has accepted. `body` is its unsealed body. Throws a `CorruptError`. */
   receive(head: DatagramHead, body: Uint8Array, now: number): void {
     const session = this.sessions.find(head.boot, head.token);
     if (session === null) {
@@ -186,11 +188,11 @@ export class DatagramLink {
         if (section.kind === "ack") ack = section;
         else this.take(section, session, now);
       }
-      if (ack !== null) this.outgoing?.outbox.onAck(ack, now); // last: a frame may hold what a request waits for
+      if (ack !== null) this.outgoing?.outbox.onAck(ack, now); // last: a request may be waiting for a frame
     }
   }
 
-  /** What should leave now. */
+  /** The datagrams that are due. */
   flush(now: number): readonly Uint8Array[] {
     const datagrams: Uint8Array[] = [];
     this.strangersSeen = 0;
@@ -204,7 +206,7 @@ export class DatagramLink {
     return datagrams;
   }
 
-  /** The last datagrams: tells the peer that we go. */
+  /** Disconnects, and returns the final datagrams, which notify the peer. */
   bye(now: number): readonly Uint8Array[] {
     if (this.outgoing === null) return [];
     this.saysBye = true;
@@ -213,18 +215,18 @@ export class DatagramLink {
     return last === null ? [] : [last];
   }
 
-  /** Whether what we send goes to the incarnation that we accept, if there is one. */
+  /** Whether the outgoing session leads to the same incarnation as the incoming session, if there is one. */
   private get hasMetCaller(): boolean {
     const { current } = this.sessions;
     return this.outgoing !== null && (current === null || current.boot === this.outgoing.peerBoot);
   }
 
-  /** A sender without a token of ours may greet and nothing else; the rest of the datagram is ignored. */
+  /** A sender without a valid token may only send a hello. The rest of the datagram is ignored. */
   private receiveStranger(head: DatagramHead, hello: Hello | null, now: number): void {
     const { counters } = this.options;
     if (hello === null) {
       counters.datagramsStale++;
-      return this.greeter.ask(now); // perhaps we were started again and it has not noticed: a question makes it greet
+      return this.greeter.ask(now); // the peer may have missed our restart: a hello makes it reconnect
     }
     counters.greetingsReceived++;
     if (hello.answer === this.challenge) this.takeHello(hello, head.boot, this.sessions.offer, now);
@@ -237,7 +239,8 @@ export class DatagramLink {
       case "hello":
         return this.takeHello(section, session.boot, session.token, now);
       case "piece":
-        // A piece of a large frame is acknowledged before the frame keeps us busy; others may travel with their answer.
+        // A fragment is acknowledged at once, before its large frame occupies us. Other acknowledgements can be
+        // piggybacked.
         this.ackAt = Math.min(this.ackAt, section.fragmentBytes < section.frameBytes ? now : now + ackDelayMs);
         return session.assembly.take(section, now);
       case "floor":
@@ -248,7 +251,7 @@ export class DatagramLink {
     }
   }
 
-  /** From a sender that sees what we send. `offer` is the token by which we know, or will know, the incarnation `boot`. */
+  /** Handles a hello from a verified sender. `offer` is our current or future token for the incarnation `boot`. */
   private takeHello(hello: Hello, boot: number, offer: number, now: number): void {
     let isNew = false;
     if (hello.answer === this.challenge) {
@@ -256,10 +259,10 @@ export class DatagramLink {
       isNew = this.connect(boot, hello.offer, now);
       this.greeter.onAnswered();
     }
-    if (hello.isQuestion || isNew) this.greeter.answerKnown(hello.challenge, offer); // so that it meets us, too
+    if (hello.isQuestion || isNew) this.greeter.answerKnown(hello.challenge, offer); // completes its handshake
   }
 
-  /** False when we are connected so already. */
+  /** Starts an outgoing session. Returns false if that session is already the current one. */
   private connect(peerBoot: number, token: number, now: number): boolean {
     if (this.outgoing?.token === token && this.outgoing.peerBoot === peerBoot) return false;
     const { seal, limits, counters } = this.options;
@@ -280,13 +283,13 @@ export class DatagramLink {
     if (this.outgoing === null) return;
     this.outgoing.outbox.clear();
     this.outgoing = null;
-    this.challenge = this.options.randomNumber(); // a late answer would bring back a session in which our numbers are used up
+    this.challenge = this.options.randomNumber(); // a late response would revive a session with used numbers
     this.pingAt = Infinity;
     this.greeter.ask(now);
     this.options.onConnected(false);
   }
 
-  /** Begins anew with datagrams of `size`, if there is one: what was cut into larger pieces is dropped, and Raft sends it again. */
+  /** Reconnects with datagrams of `size`, unless it is null. Queued frames are dropped, and Raft resends them. */
   private shrink(reason: "vanish" | "are refused", size: number | null, now: number): void {
     this.refusedBytes = 0;
     if (size === null) return;
@@ -295,7 +298,7 @@ export class DatagramLink {
     this.disconnect(now);
   }
 
-  /** Asks a peer that has been silent for long whether it is there; gives it up when it stays silent. */
+  /** Pings a silent peer, and disconnects it if it stays silent. */
   private maybePing(now: number): void {
     const { pingMs, silenceMs } = this.options.limits;
     if (now < this.pingAt) return;
@@ -304,7 +307,7 @@ export class DatagramLink {
     this.greeter.ping(now);
   }
 
-  /** The next datagram that should leave now; null when there is none. */
+  /** The next datagram that is due; null if there is none. */
   private compose(now: number): Uint8Array | null {
     const { mtu, outgoing, writer, saysBye } = this;
     const greeting = this.greetings.shift();
@@ -332,7 +335,7 @@ export class DatagramLink {
     return { from, to, boot, token: outgoing?.token ?? 0, number };
   }
 
-  /** The datagram in {@link writer}, which holds `pieces` and now leaves. */
+  /** Seals the datagram in {@link writer}, which holds `pieces`, and records it as sent. */
   private seal(head: DatagramHead, pieces: readonly OutPiece[], now: number): Uint8Array {
     const { seal, counters } = this.options;
     const datagram = seal.close(this.writer, head);
@@ -342,13 +345,13 @@ export class DatagramLink {
     return datagram;
   }
 
-  /** What datagrams begin with to a peer that knows us by `token`; 0 if it does not. */
+  /** The header prefix for the `token` that the peer gave us; 0 if it gave none. */
   private prefixOf(token: number): Uint8Array {
     const { self: from, peer: to } = this.options;
     return datagramPrefix({ from, to, boot: this.series.boot, token }, this.options);
   }
 
-  /** An acknowledgement travels with everything that leaves. */
+  /** Adds a pending acknowledgement to the outgoing datagram. */
   private acknowledge(): void {
     const { current } = this.sessions;
     if (this.ackAt < Infinity && current !== null) writeAck(this.writer, current.come);

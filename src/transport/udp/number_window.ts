@@ -1,4 +1,4 @@
-/** Which numbers of a rising sequence have come: the newest few thousand one by one, and none before them. Fixed memory. */
+/** A fixed-size sliding window that records which of the latest few thousand sequence numbers have arrived. */
 import { assert } from "../../lib/assert.ts";
 
 /** How far below the highest number one may be and still count as new. */
@@ -6,10 +6,10 @@ const windowSize = 4096;
 
 export class NumberWindow {
   private readonly bits = new Uint32Array(windowSize / 32);
-  /** The highest number that has come; 0 before the first. */
+  /** The highest number received; 0 before the first. */
   highest = 0;
 
-  /** Takes in `number`, above 0. False when it has come before, or may have: then it does not count. */
+  /** Records `number`, which must be positive. Returns false if it is a duplicate, or too old to rule that out. */
   add(number: number): boolean {
     assert(number > 0, "numbers begin at 1");
     if (number > this.highest) {
@@ -23,7 +23,7 @@ export class NumberWindow {
     return true;
   }
 
-  /** Whether {@link add} would not take `number`, because it has come or may have. */
+  /** Whether {@link add} would reject `number`. */
   isSettled(number: number): boolean {
     return number <= this.highest && (this.highest - number >= windowSize || this.bit(number));
   }
@@ -32,15 +32,18 @@ export class NumberWindow {
     return number > 0 && number <= this.highest && this.highest - number < windowSize && this.bit(number);
   }
 
-  /** How many numbers next below `number` have come without one that has not; `most` at most, which is less than are remembered. */
+  /**
+   * How many consecutive numbers directly below `number` have arrived, up to `most`. `most` must be below the window
+   * size.
+   */
   runBelow(number: number, most: number): number {
     let run = 0;
     while (run < most) {
       const slot = (number - 1 - run) % windowSize;
       if (slot < 0) break; // below the first
-      const inWord = (slot & 31) + 1; // this slot and those of its word that are before it
+      const inWord = (slot & 31) + 1; // this slot and the lower slots of its word
       const word = (this.bits[slot >>> 5] ?? 0) << (32 - inWord);
-      const set = Math.clz32(~word); // of those, from this slot down
+      const set = Math.clz32(~word); // consecutive set bits, from this slot down
       run += set;
       if (set < inWord) break;
     }

@@ -1,6 +1,6 @@
 /**
- * What goes to one peer in one session: fills datagrams with pieces of frames, remembers what each of them held, and
- * sends again what was lost until it arrives or its time is over. Pure: time and acknowledgements in, sections out.
+ * The sending side of one session. It fills datagrams with pieces of frames, tracks the contents of each datagram, and
+ * retransmits lost pieces until they are acknowledged or expire. It does no I/O and reads no clock.
  */
 import type { ByteWriter } from "../../lib/byte_writer.ts";
 import { Congestion } from "./congestion.ts";
@@ -22,19 +22,19 @@ import type { TransportCounters } from "../transport.ts";
 interface Sent {
   readonly number: number;
   readonly datagramBytes: number;
-  /** With what the system keeps beside it. */
+  /** The size including the kernel's overhead. */
   readonly bytes: number;
   readonly sentAt: number;
   readonly pieces: readonly OutPiece[];
 }
 
-/** What the system keeps beside each datagram that waits in a socket. Bytes. */
+/** The kernel's overhead for each datagram in a socket buffer. Bytes. */
 const bookkeepingBytes = 1100;
 /** A datagram is lost when this many later ones have arrived. */
 const overtakenMax = 3;
 
 export class Outbox {
-  /** The most that a frame may have to leave whole. Bytes. */
+  /** The largest frame that is sent unfragmented. Bytes. */
   private readonly wholeBytesMax: number;
   private readonly urgent: Lane;
   private readonly bulk: Lane;
@@ -42,14 +42,14 @@ export class Outbox {
   /** By number, in the order in which they were sent. */
   private readonly inFlight = new Map<number, Sent>();
   private inFlightBytes = 0;
-  /** Frames that were taken and are neither acknowledged nor given up. */
+  /** The bytes of frames that are neither acknowledged nor abandoned. */
   queuedBytes = 0;
   /** Losses of datagrams up to this number have shrunk the window already. */
   private shrunkUpTo = 0;
   private highestSent = 0;
   private highestAcknowledged = 0;
   private readonly holeWatch = new HoleWatch();
-  /** Whether no large datagram gets through: then smaller ones are needed, and with them another outbox. */
+  /** Whether an MTU black hole was detected. The link then replaces this outbox with one for smaller datagrams. */
   seesHole = false;
 
   constructor(
@@ -79,7 +79,7 @@ export class Outbox {
     this.congestion = new Congestion(limits, mtu);
   }
 
-  /** Takes a frame; false when too much waits. */
+  /** Queues a frame. Returns false if the queue is full. */
   post(frame: Uint8Array, isOrdered: boolean, now: number): boolean {
     const { limits } = this.options;
     if (this.queuedBytes + frame.length > limits.sendQueueBytesMax) return false;
@@ -89,19 +89,19 @@ export class Outbox {
     return true;
   }
 
-  /** Whether nothing waits to leave, or for its acknowledgement. */
+  /** Whether nothing is queued or unacknowledged. */
   get isQuiet(): boolean {
     return this.inFlight.size === 0 && this.urgent.isIdle && this.bulk.isIdle;
   }
 
-  /** Whether a frame of so many bytes may leave at once, by {@link express}. */
+  /** Whether a frame of this size may be sent immediately, by {@link express}. */
   mayExpress(frameBytes: number, isOrdered: boolean, now: number): boolean {
     if (!this.urgent.isIdle || !this.bulk.isIdle) return false;
     if (frameBytes > this.wholeBytesMax || this.inFlightBytes >= this.congestion.windowBytes) return false;
     return !isOrdered || (this.bulk.hasRoomFor(frameBytes) && this.congestion.mayLeaveAt(now) <= now);
   }
 
-  /** Writes `frame`, which nothing is before, after what is in `writer`. Returns what {@link onSent} needs. */
+  /** Appends `frame` to `writer`, bypassing the empty queue. Returns the pieces for {@link onSent}. */
   express(
     frame: Uint8Array,
     isOrdered: boolean,
@@ -114,19 +114,19 @@ export class Outbox {
     return [piece];
   }
 
-  /** When something should leave: now, later, or never while nothing changes. */
+  /** When the next piece can be sent; infinity if nothing is queued or the window is full. */
   readyAt(now: number): number {
     if (this.roomFor(this.urgent, now)) return now;
     return this.roomFor(this.bulk, now) ? this.congestion.mayLeaveAt(now) : Infinity;
   }
 
-  /** When {@link findLost} has something to do. */
+  /** When {@link findLost} must next be called. */
   get deadline(): number {
     for (const { sentAt } of this.inFlight.values()) return sentAt + this.congestion.resendMs;
     return Infinity;
   }
 
-  /** Writes pieces after what is in `writer`, up to `end` bytes, and returns them. */
+  /** Appends pieces to `writer`, up to `end` bytes, and returns them. */
   fill(writer: ByteWriter, end: number, now: number): readonly OutPiece[] {
     const pieces: OutPiece[] = [];
     if (this.roomFor(this.urgent, now)) {
@@ -144,7 +144,7 @@ export class Outbox {
     return pieces;
   }
 
-  /** A datagram with `pieces` has left. */
+  /** Records that a datagram with `pieces` was sent. */
   onSent(
     {
       number,
@@ -179,7 +179,7 @@ export class Outbox {
     this.findOvertaken();
   }
 
-  /** Sends again what got no answer in time. */
+  /** Queues the contents of timed-out datagrams for retransmission. */
   findLost(now: number): void {
     const { resendMs } = this.congestion;
     let isSilent = false;
@@ -191,7 +191,7 @@ export class Outbox {
     if (isSilent) this.congestion.onSilence();
   }
 
-  /** Gives up everything. */
+  /** Abandons all frames. */
   clear(): void {
     for (const { pieces } of this.inFlight.values()) for (const piece of pieces) this.laneOf(piece).giveUp(piece.frame);
     this.inFlight.clear();

@@ -1,15 +1,15 @@
 /**
- * What the body of a datagram is made of: sections one after the other. Reads them from bytes that an unknown sender may have
- * made; knows nothing of sessions and frames.
+ * The sections that make up the body of a datagram. The parser treats its input as untrusted, and is independent of
+ * sessions and frame contents.
  *
  *     1 hello      u8 flags   u64 challenge   u64 answer   u64 offer
- *     2 ack        u64 highest   u16 run: so many before it have come, the next has not   u8 count
- *                  bytes: bit n of them tells whether number highest - run - 2 - n has come
- *     3 frame      u64 number   u32 length   bytes                                   delivered as it comes
+ *     2 ack        u64 highest   u16 run: the consecutive numbers received directly below highest   u8 count
+ *                  bytes: bit n is set if number highest - run - 2 - n was received
+ *     3 frame      u64 number   u32 length   bytes                                   delivered on arrival
  *     4 ordered frame, the same                                                       delivered in order
  *     5 fragment   u64 number   u32 frame length   u32 fragment size   u32 which   bytes
  *     6 ordered fragment, the same
- *     7 floor      u64 number: no ordered frame below it will come any more
+ *     7 floor      u64 number: no more ordered frames below it will be sent
  *     8 bye        the sender's incarnation ends
  */
 import { ByteReader } from "../../lib/byte_reader.ts";
@@ -17,38 +17,38 @@ import type { ByteWriter } from "../../lib/byte_writer.ts";
 import { CorruptError } from "../../lib/errors.ts";
 import type { NumberWindow } from "./number_window.ts";
 
-/** Makes the incarnations of two nodes known to each other. */
+/** The handshake message between the incarnations of two nodes. */
 export interface Hello {
   readonly kind: "hello";
-  /** Whether an answer is wanted. */
+  /** Whether the sender requests a response. */
   readonly isQuestion: boolean;
-  /** To be answered with the same number, which proves that the answer is no old recording. */
+  /** The receiver echoes this number, which proves that its response is not a replay. */
   readonly challenge: number;
   /** The latest challenge of the receiver; 0 before there was one. */
   readonly answer: number;
-  /** The token by which the sender will know this incarnation of the receiver. */
+  /** The token that the sender assigns to this incarnation of the receiver. */
   readonly offer: number;
 }
 
 export interface Ack {
   readonly kind: "ack";
   readonly highest: number;
-  /** How many numbers next below the highest have come, without one that has not. */
+  /** How many consecutive numbers directly below the highest have arrived. */
   readonly run: number;
-  /** Of the numbers below the one that has not. */
+  /** A bitmap of the numbers below the first missing one. */
   readonly bits: Uint8Array;
 }
 
 /** A whole frame, or a piece of one. */
 export interface Piece {
   readonly isOrdered: boolean;
-  /** Of the frame. */
+  /** The number of the frame. */
   readonly number: number;
   readonly frameBytes: number;
-  /** The size of every fragment but the last; that of the frame where it is whole. */
+  /** The size of every fragment but the last; equal to `frameBytes` for a whole frame. */
   readonly fragmentBytes: number;
   readonly which: number;
-  /** Its bytes are those of `source` from `start` up to `end`, without `end`. */
+  /** The piece is `source` from `start` up to, but excluding, `end`. */
   readonly source: Uint8Array;
   readonly start: number;
   readonly end: number;
@@ -64,10 +64,10 @@ export type Section =
 export const frameSectionBytes = 13;
 export const fragmentSectionBytes = 21;
 export const floorBytes = 9;
-/** How many numbers below the highest one an acknowledgement tells of: more than fit into a window. */
+/** How many numbers below the highest an acknowledgement covers: more than fit in a window. */
 const ackNumbersMax = 512;
 export const ackBytesMax = 12 + ackNumbersMax / 8;
-/** No fragment is smaller, so that no frame has more of them than a receiver is ready to count. Bytes. */
+/** The minimum fragment size, which bounds the fragments that a receiver tracks for one frame. Bytes. */
 export const fragmentBytesMin = 256;
 
 const kinds = {
@@ -89,7 +89,7 @@ export function writeHello(writer: ByteWriter, hello: Omit<Hello, "kind">): void
   writer.u53(hello.offer);
 }
 
-/** Tells which of the newest numbers have come. */
+/** Writes an acknowledgement of the latest numbers. */
 export function writeAck(writer: ByteWriter, come: NumberWindow): void {
   const { highest } = come;
   const run = come.runBelow(highest, ackNumbersMax);
@@ -106,7 +106,7 @@ export function writeAck(writer: ByteWriter, come: NumberWindow): void {
   }
 }
 
-/** Whether `number` has come, as `ack` says. */
+/** Whether `ack` acknowledges `number`. */
 export function isAcknowledged({ highest, run, bits }: Ack, number: number): boolean {
   if (number <= highest && number >= highest - run) return true;
   const position = highest - run - 2 - number;
@@ -135,7 +135,7 @@ export function writeBye(writer: ByteWriter): void {
   writer.u8(kinds.bye);
 }
 
-/** The hello that a body begins with; null if it begins otherwise. The rest is not read: it may be anything. */
+/** The hello at the start of a body; null if there is none. The rest is untrusted and is not read. */
 export function readGreeting(body: Uint8Array): Hello | null {
   if (body[0] !== kinds.hello) return null;
   const reader = new ByteReader(body);
@@ -143,7 +143,7 @@ export function readGreeting(body: Uint8Array): Hello | null {
   return readHello(reader);
 }
 
-/** All sections of a body. Throws {@link CorruptError} if one of them is not what it claims to be. */
+/** Parses all sections of a body. Throws {@link CorruptError} if one is malformed. */
 export function readSections(body: Uint8Array): readonly Section[] {
   const reader = new ByteReader(body);
   const sections: Section[] = [];

@@ -1,7 +1,7 @@
 /**
- * Which incarnation of a peer we accept. One becomes current only when it shows the token that is offered just then, so that
- * no recording of an earlier one ever passes for it; what it sent is then taken once. Every caller is offered the same token,
- * which costs nothing to remember: only a host that sees our answer learns it.
+ * Tracks the accepted incarnation of a peer. An incarnation becomes current only by presenting the token that is
+ * currently offered, so an earlier one cannot be replayed. Its datagrams are then accepted once each. All senders are
+ * offered the same token, which needs no state for each sender: only a host that sees our response learns the token.
  */
 import type { Assembly } from "./assembly.ts";
 import { NumberWindow } from "./number_window.ts";
@@ -10,9 +10,9 @@ import { NumberWindow } from "./number_window.ts";
 export interface Session {
   /** The random number of that incarnation. */
   readonly boot: number;
-  /** By which we know it. */
+  /** The token that we gave it. */
   readonly token: number;
-  /** What its datagrams begin with. */
+  /** The header prefix of its datagrams. */
   readonly prefix: Uint8Array;
   readonly come: NumberWindow;
   readonly assembly: Assembly;
@@ -20,7 +20,10 @@ export interface Session {
 
 export class Sessions {
   current: Session | null = null;
-  /** The token for the next incarnation that shows it; a new one as soon as one has, because an incarnation that lost its token counts anew. */
+  /**
+   * The token for the next incarnation. It is replaced once used, because an incarnation that lost its token restarts
+   * its numbering.
+   */
   offer: number;
 
   constructor(
@@ -34,7 +37,10 @@ export class Sessions {
     this.offer = options.randomNumber();
   }
 
-  /** The session that a datagram belongs to; null if it shows no token of ours. An incarnation that shows the offered one becomes the current one. */
+  /**
+   * The session of a datagram; null if its token is not ours. Presenting the offered token starts a new current
+   * session.
+   */
   find(boot: number, token: number): Session | null {
     if (this.current !== null && this.current.boot === boot && this.current.token === token) return this.current;
     if (token !== this.offer) return null;
@@ -48,6 +54,6 @@ export class Sessions {
 
   end(): void {
     this.current = null;
-    this.offer = this.options.randomNumber(); // what was offered before is worth nothing any more
+    this.offer = this.options.randomNumber(); // invalidates the previous offer
   }
 }

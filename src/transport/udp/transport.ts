@@ -1,6 +1,6 @@
 /**
- * Messages over UDP: gives a {@link DatagramEndpoint} its socket, its timer, its random numbers and the addresses of its
- * peers. All that a datagram goes through is decided there.
+ * The UDP transport. It supplies a {@link DatagramEndpoint}, which implements the protocol, with a socket, a timer,
+ * random numbers and the addresses of its peers.
  */
 import { randomBytes } from "node:crypto";
 import { lookup } from "node:dns";
@@ -21,20 +21,23 @@ export interface UdpTransportOptions {
   readonly self: NodeId;
   /** 32 hexadecimal digits, the same on all nodes. */
   readonly clusterId: string;
-  /** Where peers reach this node; asked when listening begins. */
+  /** The bind address. Called when listening begins. */
   readonly listen: () => TcpAddress;
-  /** The other nodes, as far as they are known now: see {@link UdpTransport.setPeers}. Datagrams of others are dropped. */
+  /** The initial peers: see {@link UdpTransport.setPeers}. Datagrams from other nodes are dropped. */
   readonly peers: readonly TcpPeer[];
-  /** What every node of the cluster has to know; null accepts every sender. */
+  /** The cluster key; null accepts every sender. */
   readonly key: ClusterKey | null;
-  /** The largest datagram to any peer, in bytes; null lets the path to each peer decide. */
+  /** The largest datagram to any peer, in bytes; null chooses a size for each peer. */
   readonly mtu: number | null;
   readonly limits: DatagramLimits;
   readonly logger: Logger;
   readonly openUdp: (options: SocketOptions) => Promise<UdpSocket>;
 }
 
-/** Within one machine: as large as the system takes, and no more in flight than the buffer of a socket holds while its process is busy. Bytes. */
+/**
+ * On loopback: the largest datagram that the kernel accepts, and a window that fits the socket buffer of a busy
+ * process. Bytes.
+ */
 export const loopbackPath: DatagramPath = {
   mtu: process.platform === "darwin" ? macDatagramBytes : 16 * 1024,
   windowBytesMax: 144 * 1024,
@@ -42,7 +45,7 @@ export const loopbackPath: DatagramPath = {
 /** Between machines. Bytes. */
 export const networkPath: DatagramPath = { mtu: safeDatagramBytes, windowBytesMax: 1024 * 1024 };
 
-/** How often the name of a peer that does not answer is looked up again. Milliseconds. */
+/** The interval of name lookups for a peer that does not respond. Milliseconds. */
 const lookupMs = 5000;
 
 interface Peer {
@@ -84,7 +87,7 @@ export class UdpTransport implements Transport {
     this.setPeers(options.peers);
   }
 
-  /** Binds the port, then calls the peers. Rejects with a `ProaError`: PORT_BUSY when the port is taken. */
+  /** Binds the port, then connects to the peers. Rejects with a `ProaError`: PORT_BUSY if the port is in use. */
   async listen(): Promise<void> {
     assert(!this.closed && this.socket === null, "a transport listens once");
     const { openUdp } = this.options;
@@ -103,7 +106,7 @@ export class UdpTransport implements Transport {
     this.flush();
   }
 
-  /** From now on these are the other nodes: new ones are called, those that moved elsewhere, those that left given up after a while. */
+  /** Replaces the peer list. Connects to new peers, updates moved ones, and drops removed ones after a grace period. */
   setPeers(peers: readonly TcpPeer[]): void {
     const now = performance.now();
     const stay = new Set(peers.map(({ id }) => id));
@@ -123,7 +126,7 @@ export class UdpTransport implements Transport {
 
   send(messages: readonly Message[]): void {
     const now = performance.now();
-    const packets: UdpPacket[] = []; // to all peers, with one call of the system
+    const packets: UdpPacket[] = []; // sent to all peers in one system call
     const due = this.endpoint.send(messages, now, (to, datagrams) => this.pack(to, datagrams, packets));
     if (packets.length > 0) this.socket?.send(packets);
     if (due <= now) this.flush();
@@ -169,7 +172,7 @@ export class UdpTransport implements Transport {
     else this.wakeAt(due, now);
   }
 
-  /** The system refuses `packet` for its size: its peer gets smaller ones. */
+  /** The kernel rejected `packet` as too large, so its peer gets smaller datagrams. */
   private takeBack({ datagram, to }: UdpPacket): void {
     for (const [id, { address }] of this.peers) {
       if (address?.port === to.port && address.address === to.address) this.endpoint.refuse(id, datagram.length);
@@ -177,7 +180,10 @@ export class UdpTransport implements Transport {
     this.flushSoon();
   }
 
-  /** Once what has arrived is taken in, and after the turn that it caused: answers and acknowledgements travel together. */
+  /**
+   * Flushes after pending input and the resulting loop iteration, so that responses and acknowledgements share
+   * datagrams.
+   */
   private flushSoon(): void {
     if (this.isFlushScheduled) return;
     this.isFlushScheduled = true;
@@ -220,8 +226,8 @@ export class UdpTransport implements Transport {
   }
 
   /**
-   * Sets the timer, unless one that comes early enough is set: waking up for nothing costs less than setting it anew. One that is
-   * overdue stays, or a node that is always late would postpone it for ever.
+   * Sets the timer unless an earlier one is set: a needless wake-up is cheaper than resetting it. An overdue timer is
+   * kept, or a node that is always late would postpone it forever.
    */
   private wakeAt(deadline: number, now: number): void {
     if (this.closed || deadline >= this.timerAt) return;
@@ -236,7 +242,7 @@ export class UdpTransport implements Transport {
     );
   }
 
-  /** Finds the address of `peer`, now and again. */
+  /** Resolves the address of `peer`, with at most one lookup in {@link lookupMs}. */
   private resolve(peer: Peer): void {
     const { place } = peer;
     const now = performance.now();
@@ -254,13 +260,13 @@ export class UdpTransport implements Transport {
     });
   }
 
-  /** An address as our socket takes it. */
+  /** The address in the form that the socket accepts. */
   private addressOf(ip: string, { port }: TcpPeer): UdpAddress {
     return { address: this.socket?.isIpv6 === true && isIP(ip) === 4 ? `::ffff:${ip}` : ip, port };
   }
 }
 
-/** Whether `host` is surely this machine and no other. */
+/** Whether `host` is certainly a loopback address. */
 export function isLoopback(host: string): boolean {
   return host === "localhost" || host === "::1" || (isIP(host) === 4 && host.startsWith("127."));
 }
