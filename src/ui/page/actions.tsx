@@ -1,4 +1,4 @@
-/** What can be done to the chosen node or link. Each order shows its command and what follows before it is given. */
+/** The actions for the selected node or link. Each action shows its command and its effect before it runs. */
 import { signal } from "@preact/signals";
 import type { JSX } from "preact";
 import { type Answer, base, failureText, orderDemo, placeOf, transferLeader } from "./api.ts";
@@ -8,7 +8,7 @@ import { healAll, leaderOrders, linkOrders, nodeOrders, type Order } from "./ord
 import { demoAccess, latest, moment, selected } from "./state.ts";
 import { CommandLine } from "./command_line.tsx";
 
-/** The order that is looked at. */
+/** The command of the action that was last hovered or focused. */
 const considered = signal<string | null>(null);
 const underway = signal<string | null>(null);
 const failure = signal<string | null>(null);
@@ -139,7 +139,7 @@ async function give(order: Order): Promise<void> {
   noteOrder(`proa ${order.command}`);
   const answer = await carryOut(order);
   underway.value = null;
-  // A node that was told to end itself, and did, has nothing more to say.
+  // A node that was asked to kill itself cannot respond, so that is not a failure.
   const isSilentByOrder = !answer.ok && answer.status === 0 && order.spares !== undefined;
   if (!answer.ok && !isSilentByOrder) failure.value = failureText(answer);
 }
@@ -150,7 +150,7 @@ function carryOut({ command, spares }: Order): Promise<Answer<unknown>> {
   return orderDemo(command.replace(/^demo /, ""), placeWithout(spares));
 }
 
-/** Where to send an order that concerns node `id`: to another node, if one answers. */
+/** The URL for an action that affects node `id`: that of another node, if one responds. */
 function placeWithout(id: number | undefined): string {
   const sample = latest.value;
   if (sample === null || id === undefined || sample.asked !== id) return base.value;
@@ -158,7 +158,7 @@ function placeWithout(id: number | undefined): string {
   return other === undefined ? base.value : (placeOf(other) ?? base.value);
 }
 
-/** Why nothing can be broken, where it could be. */
+/** Explains why fault injection is locked on a demo cluster. */
 function Access(): JSX.Element | null {
   if (demoAccess.value !== "locked") return null;
   return (

@@ -1,4 +1,6 @@
-/** Every request that the page makes. They go to one node, the page's own unless that stops to answer. */
+/**
+ * All requests of the dashboard. They go to the node that served the page, or to another one if it stops responding.
+ */
 import { signal } from "@preact/signals";
 import { type Bytes, percentEncoded } from "./bytes.ts";
 import { begin, session, sessionHeaders } from "./session.ts";
@@ -7,7 +9,7 @@ import { pathInSpace } from "./space.ts";
 
 export type Answer<T> =
   | { readonly ok: true; readonly value: T }
-  /** `message` is a sentence for the reader; `status` is 0 where no node answered. */
+  /** `message` is shown to the user; `status` is 0 if no node responded. */
   | {
       readonly ok: false;
       readonly status: number;
@@ -20,16 +22,16 @@ interface Call {
   readonly method?: "GET" | "PUT" | "POST" | "DELETE";
   readonly headers?: Readonly<Record<string, string>>;
   readonly body?: BodyInit;
-  /** How long to wait. Milliseconds. */
+  /** The timeout. Milliseconds. */
   readonly patienceMs?: number;
   /** How many keys and ranges it reads. */
   readonly reads?: number;
 }
 
-/** The node that is asked: empty for the one that the page came from, else `http://host:port`. */
+/** The node that receives requests: empty for the node that served the page, otherwise `http://host:port`. */
 export const base = signal("");
 
-/** What orders to a demo need. It stands after the # of the address, which browsers send to nobody. */
+/** The secret for demo commands. It is in the URL fragment, which browsers do not send to servers. */
 export const secret = /^#([0-9a-f]{16,})$/.exec(location.hash)?.[1] ?? null;
 
 /** A node serves the page at `/`, so any other path is the prefix of a reverse proxy. */
@@ -55,7 +57,8 @@ async function ask<T>(path: string, call: Call = {}, at = base.value): Promise<A
     if (response.status === 401 && path !== tokenPath && sentAs === session.peek()) begin(null);
     const text = await response.text();
     ownReads += reads;
-    const value = JSON.parse(text === "" ? "null" : text) as T & { readonly error?: Partial<Record<string, string>> }; // described by the API
+    // The API defines this shape.
+    const value = JSON.parse(text === "" ? "null" : text) as T & { readonly error?: Partial<Record<string, string>> };
     if (response.ok) return { ok: true, value };
     const { code = "", message = `The request failed: HTTP ${String(response.status)}`, hint = "" } = value.error ?? {};
     return { ok: false, status: response.status, code, message, hint };
@@ -75,10 +78,10 @@ export function failureText({ message, hint }: Answer<unknown> & { readonly ok: 
   return hint === "" ? message : `${message} (${hint})`;
 }
 
-/** The node that the page came from; null before it has answered. */
+/** The id of the node that served the page; null until it has responded. */
 let home: number | null = null;
 
-/** Reads server-sent events until the stream ends, or the node is gone. `seen` is the id of the last one that was taken. */
+/** Reads server-sent events until the stream ends or fails. `seen` is the id of the last event received. */
 export async function follow(
   path: string,
   {
@@ -114,7 +117,7 @@ export async function follow(
 
 const tokenPath = "/v1/auth/token";
 
-/** A token that counts for a working day. */
+/** Requests a token that is valid for 12 hours. */
 export function signIn(
   user: string,
   password: string,
@@ -140,12 +143,12 @@ export async function getPermissions(): Promise<Answer<readonly Permission[] | n
   return answers.find((answer) => !answer.ok) ?? { ok: true, value };
 }
 
-/** Keys and ranges that this page has read: they are not what its reader wants to see as load. */
+/** The number of keys and ranges that this page has read. The charts subtract them from the load. */
 export let ownReads = 0;
 
 const json = (value: unknown): Pick<Call, "method" | "body"> => ({ method: "POST", body: JSON.stringify(value) });
 
-/** How long a node may take to say how the cluster is. Milliseconds. */
+/** The timeout of a status poll. Milliseconds. */
 const lookMs = 1500;
 
 export async function getNodes(at = base.value): Promise<Answer<NodesAnswer>> {
@@ -154,7 +157,7 @@ export async function getNodes(at = base.value): Promise<Answer<NodesAnswer>> {
   return answer;
 }
 
-/** Goes over to the first of the nodes at `services` that answers; false where none does. */
+/** Fails over to the first node in `services` that responds. Returns false if none does. */
 export async function moveOn(services: readonly string[]): Promise<boolean> {
   if (isProxied) return false;
   const places = ["", ...services.map((service) => `${location.protocol}//${service}`)].filter(
@@ -170,12 +173,12 @@ export async function moveOn(services: readonly string[]): Promise<boolean> {
   return found !== null;
 }
 
-/** What became of the nodes of a demo. A 404 says that this is no demo, a 403 that the secret is missing. */
+/** The state of a demo's nodes and links. 404 means that this is not a demo, and 403 that the secret is missing. */
 export function getDemo(): Promise<Answer<DemoState>> {
   return ask("/v1/demo", { headers: secretHeader, patienceMs: lookMs });
 }
 
-/** Runs `proa demo <command>` beside the node at `at`. */
+/** Runs `proa demo <command>` on the host of the node at `at`. */
 export function orderDemo(command: string, at: string): Promise<Answer<unknown>> {
   return ask("/v1/demo", { ...json({ command }), headers: secretHeader, patienceMs: 30_000 }, at);
 }
@@ -206,15 +209,15 @@ export function changeMembers(
 
 export interface Space {
   readonly name: string;
-  /** What follows is null where nothing is known of it for now. */
+  /** This field and the next two are null while they are unknown. */
   readonly leader: number | null;
   readonly keys: number | null;
   readonly bytes: number | null;
-  /** Null: it has none. */
+  /** Null if the space has no quota. */
   readonly quota_bytes: number | null;
 }
 
-/** A node of an older build knows none. */
+/** Older builds do not support spaces. */
 export function getSpaces(): Promise<Answer<{ readonly spaces: readonly Space[] }>> {
   return ask("/v1/spaces");
 }
@@ -225,7 +228,7 @@ export interface Page {
   readonly more: boolean;
 }
 
-/** Keys without their values from `start` on, as the node that is asked has them. */
+/** Lists keys without values from `start` on, by a stale read on the connected node. */
 export function listKeys(range: {
   readonly start: Bytes;
   readonly end: Bytes | null;
@@ -248,7 +251,7 @@ export interface History {
   readonly below?: number;
 }
 
-/** The versions of a key, the newest first; those below a revision where one is named. */
+/** The versions of a key, newest first. With `below`, only versions older than that revision. */
 export function getHistory(key: Bytes, limit: number, below: number | null = null): Promise<Answer<History>> {
   const older = below === null ? "" : `&below=${String(below)}`;
   return ask(pathInSpace(`history?key=${percentEncoded(key)}&limit=${String(limit)}${older}&consistency=stale`), {
@@ -256,7 +259,7 @@ export function getHistory(key: Bytes, limit: number, below: number | null = nul
   });
 }
 
-/** Values of keys, in their order. */
+/** The values of `keys`, in the same order. */
 export function getValues(
   keys: readonly Bytes[],
 ): Promise<Answer<{ readonly results: readonly (KeyItem & { readonly ok: boolean })[] }>> {
@@ -276,7 +279,7 @@ export function getLeases(): Promise<Answer<{ readonly leases: readonly Lease[] 
   return ask(pathInSpace("leases?limit=2000"));
 }
 
-/** The revision that the key must still have; null: it must not exist; undefined: whatever it is. */
+/** The mod revision that the key must have. Null: the key must not exist. Undefined: no condition. */
 export type Expected = number | null | undefined;
 
 function condition(expected: Expected): Readonly<Record<string, string>> {
@@ -284,7 +287,7 @@ function condition(expected: Expected): Readonly<Record<string, string>> {
   return expected === null ? { "if-none-match": "*" } : { "if-match": `"${String(expected)}"` };
 }
 
-/** What becomes of the key in time: a time to live such as `30s`, a lease that exists, or nothing. */
+/** The lease of a put: a TTL such as `30s`, an existing lease, or none. */
 export type Hold = { readonly ttl: string } | { readonly lease: number } | null;
 
 export function putKey(

@@ -1,4 +1,4 @@
-/** The page as a whole: its header, its parts, and what stands there while no node answers. */
+/** The root component: the header and the panels, or a placeholder while no node responds. */
 import type { JSX } from "preact";
 import { ActionsPanel } from "./actions.tsx";
 import { Charts } from "./charts.tsx";

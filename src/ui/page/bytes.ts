@@ -1,4 +1,6 @@
-/** Keys and values are bytes. Here a key is a string with a letter for each byte: it sorts, and has prefixes, as its bytes do. Pure. */
+/**
+ * Pure helpers for byte strings. A key is a string with one character per byte, so order and prefixes match its bytes.
+ */
 import type { KeyItem, Version } from "./shapes.ts";
 
 export type Bytes = string;
@@ -10,7 +12,7 @@ export function bytesOfText(text: string): Bytes {
   return packed(encoder.encode(text));
 }
 
-/** The text that the bytes are in UTF-8; null where they are none. */
+/** Decodes UTF-8; null for invalid input. */
 export function textOf(bytes: Uint8Array): string | null {
   try {
     return decoder.decode(bytes);
@@ -23,7 +25,7 @@ export function unpacked(bytes: Bytes): Uint8Array<ArrayBuffer> {
   return Uint8Array.from(bytes, (letter) => letter.charCodeAt(0));
 }
 
-/** In pieces: a call takes only so many arguments. */
+/** Converts in chunks, because a call accepts a limited number of arguments. */
 export function packed(bytes: Uint8Array): Bytes {
   let text = "";
   for (let at = 0; at < bytes.length; at += 8192) text += String.fromCharCode(...bytes.subarray(at, at + 8192));
@@ -38,7 +40,7 @@ export function valueOf({ value, value_b64: coded }: Version): Uint8Array<ArrayB
   return value === undefined ? unpacked(atob(coded ?? "")) : encoder.encode(value);
 }
 
-/** As a query has them. */
+/** Encodes bytes for a URL query. */
 export function percentEncoded(bytes: Bytes): string {
   return bytes.replaceAll(
     /[^\w.~-]/g,
@@ -48,7 +50,7 @@ export function percentEncoded(bytes: Bytes): string {
 
 const named: Readonly<Record<string, string>> = { "\n": "\\n", "\r": "\\r", "\t": "\\t" };
 
-/** To be shown in a line: control characters, and bytes that are no text, as `\x1F`. */
+/** Formats bytes for one line. Control characters and invalid UTF-8 are escaped, as in `\x1F`. */
 export function shownText(bytes: Bytes): string {
   const text = textOf(unpacked(bytes));
   const escaped = (letter: string): string =>
@@ -56,14 +58,14 @@ export function shownText(bytes: Bytes): string {
   return text === null ? bytes.replaceAll(/[^ -~]/g, escaped) : text.replaceAll(/[\0-\x1F\x7F]/g, escaped);
 }
 
-/** The first key after all that begin with `prefix`; null where there is none. */
+/** The first key after all keys that begin with `prefix`; null if there is none. */
 export function afterPrefix(prefix: Bytes): Bytes | null {
   const kept = prefix.replace(/\xFF+$/, "");
   if (kept === "") return null;
   return kept.slice(0, -1) + String.fromCharCode(kept.charCodeAt(kept.length - 1) + 1);
 }
 
-/** Eight bytes a line: where they are, what they are, and their text. */
+/** Eight bytes per line: offset, hexadecimal and ASCII. */
 export function hexDump(bytes: Uint8Array): string {
   const lines: string[] = [];
   for (let at = 0; at < bytes.length; at += 8) {

@@ -1,4 +1,4 @@
-/** Puts, gets and latency over the span of time that the lanes show. Without puts the line of the latency breaks off. */
+/** Charts of puts, gets and latency over the timeline's range. The latency line has gaps where there were no puts. */
 import type { JSX } from "preact";
 import { useEffect, useRef } from "preact/hooks";
 import uPlot from "uplot";
@@ -8,12 +8,12 @@ import type { Sample } from "./shapes.ts";
 import { compact, duration, integer } from "./texts.ts";
 import { range } from "./timeline.tsx";
 
-/** Rates are taken over so long: a node is asked three times in it. Milliseconds. */
+/** The window for rates, which spans three polls. Milliseconds. */
 const windowMs = 1500;
 
 const loads = new WeakMap<Sample, Load>();
 
-/** The load up to a sample; null at the beginning. */
+/** The load in the window that ends at a sample; null for the first sample. */
 function loadAt(index: number): Load | null {
   const now = samples[index];
   if (now === undefined) return null;
@@ -28,7 +28,7 @@ function loadAt(index: number): Load | null {
   return load;
 }
 
-/** In how many steps a line crosses its chart. */
+/** The number of redraws while a line crosses its chart. */
 const stepsShown = 40;
 
 export function Charts(): JSX.Element {
@@ -77,7 +77,7 @@ interface ChartProps {
   readonly unit: string;
   readonly series: readonly ((load: Load) => number | null)[];
   readonly format: (value: number) => string;
-  /** How far up the scale goes at least. */
+  /** The minimum upper bound of the y axis. */
   readonly topMin: number;
 }
 
@@ -95,7 +95,7 @@ function Chart({ title, value, unit, series, format, topMin }: ChartProps): JSX.
       made.setSize({ width: box.clientWidth, height: box.clientHeight });
     });
     observer.observe(box);
-    // Lines are drawn once in the colours of the moment.
+    // The canvas keeps its colours, so it is redrawn when the colour scheme changes.
     const dark = matchMedia("(prefers-color-scheme: dark)");
     const redraw = (): void => {
       made.redraw(false, false);
@@ -107,7 +107,7 @@ function Chart({ title, value, unit, series, format, topMin }: ChartProps): JSX.
       made.destroy();
     };
   }, []);
-  // In between it would move by less than anybody sees.
+  // More frequent redraws would move the line imperceptibly.
   const drawnUntil = at === null ? Math.floor(end / ((end - start) / stepsShown)) : end;
   useEffect(() => {
     plot.current?.setData(dataOf(series, start, end), false);

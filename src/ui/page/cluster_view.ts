@@ -1,4 +1,4 @@
-/** What the page makes of a sample: the state of each node and link, and whether the cluster is healthy. Pure, so that tests can ask it. */
+/** Derives the state of each node and link, and the cluster's health, from a sample. Pure, for testing. */
 import type { LinkFault, NodeReply, NodeStatus, Peer, Sample } from "./shapes.ts";
 import * as texts from "./texts.ts";
 import { type Alarm, stopsNode } from "../../lib/alarms.ts";
@@ -21,19 +21,19 @@ export interface NodeView {
   readonly label: string;
   readonly isVoter: boolean;
   readonly status: NodeStatus | null;
-  /** What the leader knows of it; null for the leader itself and where there is none. */
+  /** The leader's view of the node; null for the leader itself, or without a leader. */
   readonly peer: Peer | null;
-  /** What is unusual about it, as a sentence; null for nothing. */
+  /** A sentence about anything unusual; null if there is nothing to report. */
   readonly note: string | null;
 }
 
 export interface LinkView {
   readonly a: number;
   readonly b: number;
-  /** What is broken on purpose, such as `✕ cut` or `+50 ms`; empty for nothing. */
+  /** The injected fault, such as `✕ cut` or `+50 ms`; empty if there is none. */
   readonly fault: string;
   readonly isCut: boolean;
-  /** Whether heartbeats go over it. */
+  /** Whether the link carries heartbeats. */
   readonly isActive: boolean;
   readonly rttMs: number | null;
 }
@@ -47,7 +47,7 @@ export interface Health {
 }
 
 export interface ClusterView {
-  /** The space that roles, logs and health are those of. */
+  /** The space that the roles, logs and health refer to. */
   readonly space: string;
   readonly name: string;
   readonly version: string;
@@ -56,9 +56,9 @@ export interface ClusterView {
   readonly leader: number | null;
   readonly term: number;
   readonly voters: readonly number[];
-  /** How many votes decide. */
+  /** The number of votes in a majority. */
   readonly quorum: number;
-  /** Voters that count now: those that the leader hears, or without one those that answer. */
+  /** The number of active voters: those in contact with the leader or, without a leader, those that respond. */
   readonly up: number;
   readonly health: Health;
   /** The newest commit index that any node knows. */
@@ -66,7 +66,7 @@ export interface ClusterView {
   readonly revision: number;
 }
 
-/** `silentSince` tells since when a node has not answered. */
+/** `silentSince` returns the time since which a node has not responded. */
 export function viewOf(sample: Sample, silentSince: (id: number) => number | null = () => null): ClusterView {
   const all = sample.nodes.flatMap(({ status }) => status ?? []);
   const statuses = all.filter(({ role }) => role !== "none");
@@ -100,7 +100,7 @@ export function viewOf(sample: Sample, silentSince: (id: number) => number | nul
   };
 }
 
-/** The cluster while no node answers: what each of them said last is no longer so. */
+/** The view while no node responds: the last reported states are discarded as outdated. */
 export function silenced(view: ClusterView): ClusterView {
   const nodes = view.nodes.map((node): NodeView => {
     if (node.status === null) return node;

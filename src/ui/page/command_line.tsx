@@ -1,4 +1,4 @@
-/** A command to type in a shell, copied by a click. */
+/** A shell command that a click copies to the clipboard. */
 import { signal } from "@preact/signals";
 import type { JSX } from "preact";
 
@@ -6,7 +6,7 @@ const copied = signal<string | null>(null);
 
 export function CommandLine({ text }: { readonly text: string }): JSX.Element {
   const copy = async (): Promise<void> => {
-    // Browsers let only pages of HTTPS and of this machine write there.
+    // Browsers allow clipboard access only over HTTPS or on localhost.
     await navigator.clipboard.writeText(text).catch(() => undefined);
     copied.value = text;
     setTimeout(() => {

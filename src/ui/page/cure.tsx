@@ -1,4 +1,4 @@
-/** What helps while no node answers. */
+/** Advice that is shown while no node responds. */
 import type { JSX } from "preact";
 import { homeUrl, isProxied } from "./api.ts";
 import { CommandLine } from "./command_line.tsx";

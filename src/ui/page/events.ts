@@ -1,4 +1,4 @@
-/** What happened: the events of all nodes that the browser reaches, in the order of their times. */
+/** Collects the events of all nodes that the browser can reach, ordered by time. */
 import { computed, effect, signal } from "@preact/signals";
 import type { EventKind, topics } from "../../events/mod.ts";
 import { follow, placeOf } from "./api.ts";
@@ -9,26 +9,26 @@ import { isBusy, isHidden, latest, lookSoon } from "./state.ts";
 export type Topic = keyof typeof topics;
 
 export interface Happening {
-  /** Names the event among those of all nodes. */
+  /** Unique across all nodes. */
   readonly key: string;
   /** Milliseconds since 1970, by the clock of the node. */
   readonly at: number;
-  /** Null for an order that was given on this page. */
+  /** Null for an action that the user ran on this page. */
   readonly node: number | null;
   readonly term: number;
   readonly topic: Topic;
-  /** Null for an order. */
+  /** Null for a user action. */
   readonly kind: EventKind | null;
   /** A sentence whose subject is the node. */
   readonly text: string;
   readonly isBig: boolean;
-  /** Whether only leaders do it. */
+  /** Whether only leaders emit this event. */
   readonly isLeaders: boolean;
-  /** Whether it is one of the steps that each entry takes, of which only the commit is worth a line by itself. */
+  /** Whether this is a per-entry replication step. Of these steps, only the commit is shown by default. */
   readonly isStep: boolean;
 }
 
-/** An event as `GET /v1/events` has it. */
+/** An event as `GET /v1/events` returns it. */
 interface EventJson {
   readonly id: string;
   readonly time: string;
@@ -41,13 +41,16 @@ interface EventJson {
 
 export const happenings = signal<readonly Happening[]>([]);
 
-/** Whether the reader wants each step that an entry takes. */
+/** Whether the user wants to see every replication step. */
 export const wantsSteps = signal(false);
 
 const keptMax = 5000;
-/** Of what happened before the page was opened. */
+/** The maximum number of events to load from before the page was opened. */
 const earlierMax = 500;
-/** Events are shown together, since each change of the list costs a layout; under load with the next look at the cluster, or after so long. Milliseconds. */
+/**
+ * Events are rendered in batches, because each change of the list costs a layout. Under load, a batch is rendered at
+ * the next poll or after the longer delay. Milliseconds.
+ */
 const gatherMs = 200;
 const busyGatherMs = 2000;
 
@@ -66,7 +69,7 @@ const leaderKinds = new Set<EventKind>([
   ...(["transfer-started", "transfer-ordered", "transfer-failed"] as const),
 ]);
 
-/** The kinds about the log, and whether they are steps that each entry takes. */
+/** The kinds of log events, and whether each is a per-entry step. */
 const logKinds: Readonly<Record<keyof (typeof topics)["log"], "step" | "news">> = {
   "noop-appended": "news",
   "entries-sent": "step",
@@ -87,7 +90,9 @@ const steps = new Set<string>(
 const rareTopics: readonly Topic[] = ["election", "members", "peers", "faults", "node"];
 const news = [...rareTopics, ...Object.keys(logKinds).filter((kind) => !steps.has(kind))];
 
-/** The kinds of the smaller topics; all others are about elections where they speak of votes and leaders, else about the log. */
+/**
+ * The kinds of the smaller topics. Other kinds are election events if they match `electionKind`, otherwise log events.
+ */
 const topicOf: Partial<Record<EventKind, Topic>> = {
   "members-changed": "members",
   "voters-bound": "members",
@@ -104,13 +109,13 @@ let gathered: Happening[] = [];
 let showing: ReturnType<typeof setTimeout> | undefined;
 const followed = new Set<string>();
 
-/** What nodes are asked for, as a path with its query; null while nobody sees the page. */
+/** The path and query of the event stream; null while the page is hidden. */
 const wanted = computed(() => {
   const kinds = wantsSteps.value ? "" : `&kinds=${news.join()}`;
   return isHidden.value ? null : pathInSpace(`events?last=${String(earlierMax)}${kinds}`);
 });
 
-/** Listens to each node, as soon as it is known. */
+/** Subscribes to each node's events as soon as the node is known. */
 export function watchEvents(): void {
   effect(() => {
     for (const { id, service } of latest.value?.nodes ?? []) {
@@ -134,7 +139,7 @@ async function listenTo(node: number, service: string): Promise<void> {
   do {
     const now = wanted.value;
     if (now !== null && now !== asked) {
-      seen = ""; // what was left out before is wanted, too
+      seen = ""; // also fetch the events that the previous filter excluded
       asked = now;
     }
     const changed = new AbortController();
@@ -145,7 +150,7 @@ async function listenTo(node: number, service: string): Promise<void> {
     if (now !== null && at !== null && !isSignInNeeded.value) {
       const stream = { at, seen, signal: changed.signal };
       const take = (data: string): void => {
-        const event = JSON.parse(data) as Partial<EventJson>; // described by the API
+        const event = JSON.parse(data) as Partial<EventJson>; // the API defines this shape
         if (event.id === undefined || changed.signal.aborted) return; // a gap notice has no id
         seen = event.id;
         gather(event as EventJson);
@@ -185,12 +190,12 @@ function gather({ id, time, node, term, kind, facts, text }: EventJson): void {
     text,
     isBig: bigKinds.has(kind) && (kind !== "stepped-down" || facts["role"] === "leader"),
     isLeaders: isCommit || leaderKinds.has(kind),
-    // A follower learns of each commit a little later: that is no news.
+    // A follower's commit event only repeats the leader's.
     isStep: steps.has(kind) || (kind === "committed" && !isCommit),
   });
 }
 
-/** Notes an order that was given here: nodes tell only what became of it. */
+/** Records an action that the user ran on this page. Nodes report only its effects. */
 export function noteOrder(command: string): void {
   const at = Date.now();
   const term = happenings.value.at(-1)?.term ?? 0;
@@ -199,7 +204,7 @@ export function noteOrder(command: string): void {
   show();
 }
 
-/** What a node tells again and again, without a leader or under load: the last time is enough. */
+/** Events that repeat without a leader or under load. Only the last of a run is shown. */
 const repeated = new Set<EventKind>([
   "committed",
   "pre-votes-asked",
@@ -209,7 +214,7 @@ const repeated = new Set<EventKind>([
 ]);
 
 function withoutRepetition(events: readonly Happening[]): readonly Happening[] {
-  /** What each node tells later, before anything else happens to it. */
+  /** For each node, the repeated kinds that occur later, before any other event of that node. */
   const later = new Map<number | null, Set<EventKind>>();
   const kept = events.toReversed().filter(({ node, kind, isStep }) => {
     if (isStep) return true;
@@ -225,7 +230,7 @@ function withoutRepetition(events: readonly Happening[]): readonly Happening[] {
 function show(): void {
   clearTimeout(showing);
   if (gathered.length === 0) return;
-  // A node that does not have the space passes on what another one tells.
+  // Removes duplicates: a node that does not host the space relays the events of another node.
   const each = new Map([...happenings.value, ...gathered].map((event) => [event.key, event]));
   const all = [...each.values()].sort((a, b) => a.at - b.at);
   gathered = [];
@@ -237,7 +242,7 @@ function show(): void {
   happenings.value = distinct.filter((event) => kept.has(event));
 }
 
-/** All nodes tell of the same fault or member: one line is enough. */
+/** All nodes report the same fault or membership change, so only the first report is kept. */
 function withoutEchoes(events: readonly Happening[]): readonly Happening[] {
   const toldAt = new Map<string, number>();
   return events.filter(({ topic, text, at }) => {

@@ -1,4 +1,4 @@
-/** The first look: is the cluster healthy, which node leads, can it lose another. */
+/** The summary at the top: the cluster's health, its leader, and how many more failures it tolerates. */
 import type { JSX } from "preact";
 import { useEffect } from "preact/hooks";
 import { base } from "./api.ts";
@@ -77,7 +77,7 @@ export function Header({ cluster }: { readonly cluster: ClusterView }): JSX.Elem
 
 const lost = { level: "bad", verdict: "Unreachable", sentence: "" } as const;
 
-/** A box for each voter: those left of the line are needed, those right of it are spare. */
+/** One box for each voter. Those left of the line form a quorum; those right of it are spare. */
 function Quorum({ cluster }: { readonly cluster: ClusterView }): JSX.Element {
   const { voters, quorum, up } = cluster;
   const spare = up - quorum;

@@ -13,17 +13,17 @@ import { bytes as sizeText, clock, duration, integer } from "./texts.ts";
 
 export const chosenKey = signal<{ readonly key: Bytes; readonly item: KeyItem } | null>(null);
 
-/** What is shown of a value at most. */
+/** The maximum number of bytes shown of a value. */
 const shownBytesMax = 16 * 1024;
 const historyPage = 10;
 
 const mode = signal<"view" | "put" | "edit">("view");
-/** The version that an edit began with: what comes meanwhile is not to be overwritten unseen. */
+/** The version at the start of an edit, so that a concurrent change is not silently overwritten. */
 const edited = signal<Version | null>(null);
 const history = signal<{ readonly key: Bytes; readonly versions: readonly Version[]; readonly more: boolean } | null>(
   null,
 );
-/** Whether edits and deletes are refused when the key has changed since it was shown. */
+/** Whether edits and deletes fail if the key has changed since it was shown. */
 const isGuarded = signal(true);
 const problem = signal<string | null>(null);
 /** Why the last attempt to read the selected key failed. */
@@ -31,7 +31,7 @@ const readProblem = signal<string | null>(null);
 /** The deleted version that could not be restored because its lease has ended. */
 const orphaned = signal<Version | null>(null);
 
-/** Goes to another space, where no key is chosen yet. */
+/** Clears the selected key when the space changes. */
 export function leaveKey(): void {
   chosenKey.value = null;
   history.value = null;
@@ -190,7 +190,7 @@ function Value({ version }: { readonly version: Version }): JSX.Element {
   const value = valueOf(version);
   const shown = value.subarray(0, shownBytesMax);
   const isText = textOf(value) !== null;
-  // A cut may go through a letter.
+  // Truncation may split a character, so this decoder is lenient.
   const text = isText ? new TextDecoder().decode(shown) : hexDump(shown);
   const save = (): void => {
     const link = document.createElement("a");
@@ -251,7 +251,7 @@ function History({ name }: { readonly name: Bytes }): JSX.Element | null {
   );
 }
 
-/** Revisions carry no time: it is known of those that came while the page looked. */
+/** Revisions have no timestamp. The time is known only for revisions that were created while the page was open. */
 function timeOf(revision: number): string {
   const at = samples.findIndex(({ nodes }) => nodes.some(({ status }) => (status?.revision ?? 0) >= revision));
   const sample = samples[at];
@@ -380,7 +380,7 @@ export function KeyForm({ edited, guard }: { readonly edited?: Edited; readonly 
   );
 }
 
-/** Returns what went wrong, or null. */
+/** Returns an error message, or null on success. */
 async function put(
   form: FormData,
   { edited, encoding }: { readonly edited: Edited | undefined; readonly encoding: Encoding },

@@ -1,6 +1,6 @@
 /**
- * Keys as a tree, of which `/` parts the levels. A level is found without all the keys below it: where a folder goes on
- * beyond a page, the next page begins after the folder. Pure but for the source of the pages.
+ * Presents keys as a tree with `/` as the separator. A level is listed without reading all keys below it: if a folder
+ * extends past a page, the next page starts after that folder. Pure except for the source of the pages.
  */
 import { afterPrefix, type Bytes, keyOf } from "./bytes.ts";
 import type { KeyItem } from "./shapes.ts";
@@ -12,11 +12,11 @@ export type Entry =
 
 export interface Level {
   readonly entries: readonly Entry[];
-  /** Whether there are more than were asked for. */
+  /** Whether the level has more entries than were requested. */
   readonly more: boolean;
 }
 
-/** A page of keys in their order, from `start` up to `end`, without it. */
+/** Reads a page of keys in order, from `start` up to, but excluding, `end`. */
 export type Source = (range: { readonly start: Bytes; readonly end: Bytes | null; readonly limit: number }) => Promise<{
   readonly kvs: readonly KeyItem[];
   readonly more: boolean;
@@ -24,7 +24,7 @@ export type Source = (range: { readonly start: Bytes; readonly end: Bytes | null
 
 const pageMax = 200;
 
-/** What stands directly below `prefix`, at most about `entriesMax`. */
+/** The entries directly below `prefix`, up to about `entriesMax`. */
 export async function levelBelow(source: Source, prefix: Bytes, entriesMax: number): Promise<Level> {
   const end = afterPrefix(prefix);
   const entries: Entry[] = [];
@@ -57,7 +57,7 @@ function add(entries: Entry[], prefix: Bytes, item: KeyItem): void {
   else entries.push({ kind: "folder", path, count: 1, isMore: false });
 }
 
-/** The same pages from keys that are all known. */
+/** A source that pages through keys in memory. */
 export function sourceOf(all: readonly KeyItem[]): Source {
   const keys = all.map((item) => ({ key: keyOf(item), item }));
   return ({ start, end, limit }) => {

@@ -1,4 +1,4 @@
-/** The keys that the page shows: which folders are open, what changed while it looked, and values of what is in sight. */
+/** The state of the key browser: open folders, changes since the page was opened, and the values of visible rows. */
 import { effect, signal } from "@preact/signals";
 import * as api from "./api.ts";
 import { afterPrefix, type Bytes, bytesOfText, shownText, textOf, valueOf } from "./bytes.ts";
@@ -21,7 +21,7 @@ export type Row =
   | { readonly kind: "more"; readonly depth: number; readonly path: Bytes };
 
 export const rows = signal<readonly Row[]>([]);
-/** The revision that they are from; null before the first answer. */
+/** The revision of the listing; null before the first response. */
 export const listedRevision = signal<number | null>(null);
 /** Only keys that begin with this. */
 export const wantedPrefix = signal<Bytes>("");
@@ -33,18 +33,18 @@ export const permissions = signal<readonly Permission[] | null>(null);
 /** When the permissions were read, on the clock of `performance.now()`. */
 let permissionsAt = -Infinity;
 
-/** So many keys are fetched as a whole; of more, each open folder is fetched by itself. */
+/** Up to this many keys are fetched in one request. With more, each open folder is fetched separately. */
 const wholeMax = 1000;
-/** With so few keys all folders are open at first. */
+/** Up to this many keys, all folders are initially open. */
 const openMax = 200;
 const levelEntries = 500;
 
-/** Folders that are not as they are at first. */
+/** Folders that the user has toggled from their initial state. */
 const toggled = new Set<Bytes>();
-/** How many entries of a folder are wanted, where it is more than usual. */
+/** The entry limit of each folder for which the user requested more. */
 const wantedEntries = new Map<Bytes, number>();
 
-/** When a revision of a key was first seen, of those that changed while the page looked. */
+/** For each key that changed while the page was open: its revision, and when that was first seen. */
 export const changes = new Map<Bytes, { readonly revision: number; readonly at: number }>();
 let revisionAtStart: number | null = null;
 
@@ -63,7 +63,7 @@ export function findPrefix(text: Bytes): void {
   void refresh();
 }
 
-/** Begins anew, in another space. */
+/** Resets the state when the space changes. */
 export function forgetKeys(): void {
   for (const known of [toggled, wantedEntries, changes]) known.clear();
   revisionAtStart = null;
@@ -77,12 +77,12 @@ export function forgetKeys(): void {
   void refresh();
 }
 
-/** How many keys the space has, as far as it is known. */
+/** The highest key count that any node reports for the space. */
 export function keyCount(): number {
   return Math.max(0, ...(latest.value?.nodes.map(({ status }) => status?.key_count ?? 0) ?? []));
 }
 
-/** Lists the keys whenever the store has changed, and the more seldom the longer that takes. */
+/** Refreshes the listing when the store changes. The longer a refresh takes, the less often it runs. */
 export function watchKeys(): () => void {
   let dueAt = 0;
   return effect(() => {
@@ -100,7 +100,7 @@ export function watchKeys(): () => void {
   });
 }
 
-/** While the cluster is busy, and at most where an answer takes long. Milliseconds. */
+/** The longest refresh interval, used while the cluster is busy or responds slowly. Milliseconds. */
 const refreshSlowlyMs = 5000;
 const refreshEveryMs = 1000;
 
@@ -192,7 +192,7 @@ function noteChanges(found: readonly Row[], revision: number): void {
   if (changes.size > 5000) changes.clear();
 }
 
-/** The beginning of the values of keys, each with its revision. */
+/** The first characters of each key's value, with its revision. */
 export const previews = signal<ReadonlyMap<Bytes, { readonly revision: number; readonly text: string }>>(new Map());
 /** When leases end, on the clock of the browser. */
 export const leaseEnds = signal<ReadonlyMap<number, number>>(new Map());
@@ -204,7 +204,7 @@ let isFetching = false;
 let queued: readonly Row[] | null = null;
 let leasesAt = -Infinity;
 
-/** Fetches what the rows in sight lack. */
+/** Fetches the missing values and leases of the visible rows. */
 export async function fetchPreviews(inSight: readonly Row[]): Promise<void> {
   queued = isFetching ? inSight : null;
   if (isFetching) return;

@@ -1,4 +1,4 @@
-/** The keys as a tree, of which only the rows in sight are in the document, and the chosen key beside it. */
+/** The key tree, which renders only its visible rows, and the selected key beside it. */
 import { computed, signal } from "@preact/signals";
 import type { JSX } from "preact";
 import { useEffect, useRef } from "preact/hooks";
@@ -11,10 +11,10 @@ import { duration, integer, plural, spaceFlag } from "./texts.ts";
 
 const rowHeight = 28;
 const boxHeight = 448;
-/** Rows above and below those in sight. */
+/** The number of extra rows rendered above and below the visible ones. */
 const margin = 8;
 
-/** Rows that tell how long ago something was, or how long it has left, are drawn anew with it. Seconds since 1970. */
+/** The current second since 1970. Rows that show an age or a remaining TTL are redrawn when it changes. */
 const secondNow = computed(() => Math.floor((latest.value?.at ?? 0) / 1000));
 
 const scrolled = signal(0);
@@ -222,7 +222,7 @@ function RowLine({
   );
 }
 
-/** What follows the last slash, or the last but one in a folder. */
+/** The last segment of a key or folder, including a trailing slash. */
 function lastPart(key: Bytes): string {
   const part = key.slice(key.lastIndexOf("/", key.length - 2) + 1);
   return part === "" ? "(empty)" : shownText(part);

@@ -1,4 +1,4 @@
-/** Which node led when, and which did not answer, from the samples of a span of time. Pure. */
+/** Computes from samples when each node was leader or unreachable. Pure. */
 import type { Sample } from "./shapes.ts";
 
 export interface Span {

@@ -1,12 +1,12 @@
-/** Rates and latencies, from how far counters moved between two samples. */
+/** Rates and latencies, from the differences of counters between two samples. */
 import type { NodeReply, Sample } from "./shapes.ts";
 
 export interface Load {
-  /** Changes of the store a second; null where it is not known. */
+  /** Revisions per second; null if unknown. */
   readonly puts: number | null;
-  /** Keys and ranges that were read a second. */
+  /** Keys and ranges read per second. */
   readonly gets: number | null;
-  /** Milliseconds that commits took, the median and what 99 in 100 did not exceed; null without commits. */
+  /** The median and, in `slow`, the 99th percentile of commit latency in milliseconds; null without commits. */
   readonly median: number | null;
   readonly slow: number | null;
 }
@@ -54,7 +54,7 @@ interface Pair {
   readonly ms: number;
 }
 
-/** What a node said at two moments; null where it did not, or was started anew in between. */
+/** A node's status at two times; null if either is missing, or if the node restarted in between. */
 function pairOf(before: Dated, now: Dated): Pair | null {
   const [from, to] = [before.reply.status, now.reply.status];
   if (from === null || to === null || to.uptime_ms <= from.uptime_ms) return null;
@@ -65,13 +65,13 @@ function perSecond(difference: number, ms: number): number {
   return (Math.max(0, difference) * 1000) / ms;
 }
 
-/** How many more there are in each bucket; both are cumulative. */
+/** The increase of each bucket. Both histograms are cumulative. */
 function difference(before: readonly number[] | undefined, now: readonly number[] | undefined): readonly number[] {
   if (before === undefined || now === undefined) return [];
   return now.map((count, at) => count - (before[at] ?? 0));
 }
 
-/** Between the bounds of its bucket the durations are taken to be spread evenly. */
+/** Interpolates linearly within the bucket. */
 function percentile(cumulative: readonly number[], share: number): number | null {
   const total = cumulative.at(-1) ?? 0;
   if (total <= 0) return null;

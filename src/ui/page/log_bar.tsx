@@ -1,4 +1,6 @@
-/** The end of a log as a bar: what is in a snapshot, applied, committed or only stored, and where the leader knows that it agrees. */
+/**
+ * Draws the tail of a log as a bar: its snapshot, its applied, committed and uncommitted entries, and the match index.
+ */
 import type { JSX } from "preact";
 import type { ClusterView, NodeView } from "./cluster_view.ts";
 import { integer } from "./texts.ts";
@@ -13,10 +15,10 @@ export interface LogWindow {
   readonly hasSnapshots: boolean;
 }
 
-/** Entries that a bar shows at least, and at most: beyond that a log that lags is told in words. */
+/** The minimum and maximum number of entries in a bar. A larger lag is shown as text. */
 const shownMin = 24;
 const shownMax = 240;
-/** Up to so many the entries are told apart. */
+/** Up to this many entries are drawn as separate cells. */
 const cellsMax = 48;
 
 export function logWindow({ nodes, commit }: ClusterView): LogWindow {
@@ -25,7 +27,7 @@ export function logWindow({ nodes, commit }: ClusterView): LogWindow {
   const near = statuses.map(({ applied_index }) => applied_index).filter((index) => index > newest - shownMax * 0.8);
   const spread = newest - Math.min(newest, ...near);
   const shown = Math.max(shownMin, Math.ceil(spread / 12) * 16);
-  // It moves on by a quarter of itself, so that bars are seen to grow in between.
+  // The window advances by a quarter of its size, so that the bars visibly grow in between.
   const last = Math.max(shown, (Math.floor(newest / (shown / 4)) + 1) * (shown / 4));
   return { first: last - shown + 1, last, commit, hasSnapshots: statuses.some((status) => status.snapshot_index > 0) };
 }

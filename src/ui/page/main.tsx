@@ -1,4 +1,4 @@
-/** The dashboard: what the cluster does now and did before, what can be done to it, and what it keeps. */
+/** The entry point of the dashboard, which shows the cluster's state, history, actions and keys. */
 import { render } from "preact";
 import { App } from "./app.tsx";
 import { watchEvents } from "./events.ts";

@@ -1,4 +1,4 @@
-/** Who belongs to the cluster, and the orders that change it. What an order would do is asked of the leader before it is given. */
+/** The member list and membership changes. Each change is previewed by a dry run on the leader. */
 import { signal } from "@preact/signals";
 import type { JSX } from "preact";
 import * as api from "./api.ts";
@@ -12,17 +12,17 @@ import { list } from "./texts.ts";
 interface Plan {
   readonly change: api.MemberChange;
   readonly command: string;
-  /** What would become of the voters, or why it can't be done. */
+  /** The planned membership, or why the change is not possible. */
   readonly outcome: api.Answer<api.MemberOutcome>;
 }
 
 const plan = signal<Plan | null>(null);
 const isBusy = signal(false);
 const isAdding = signal(false);
-/** What is to be typed on the machine of a node that was added. */
+/** The command to run on the host of a node that was just added. */
 const nextStep = signal<string | null>(null);
 
-/** Of the cluster; or of a space, which takes its members from those. */
+/** The members of the cluster, or of a space, whose members are a subset of the cluster's. */
 export function MembersPanel({ cluster }: { readonly cluster: ClusterView }): JSX.Element {
   return cluster.space === defaultSpace ? <ClusterMembers cluster={cluster} /> : <SpaceMembers cluster={cluster} />;
 }
@@ -214,7 +214,7 @@ function AddForm({ taken }: { readonly taken: readonly number[] }): JSX.Element 
   );
 }
 
-/** The service port stands 1,000 above the other unless it is named. */
+/** The default service address: the peer port plus 1,000. */
 function servicePlace(replicate: string): string {
   return replicate.replace(/\d+$/, (port) => String(Number(port) + 1000));
 }

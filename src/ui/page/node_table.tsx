@@ -91,7 +91,7 @@ function Cell({ label, value }: { readonly label: string; readonly value: string
   );
 }
 
-/** The number of a node in the shape of its state. */
+/** A node's id in a badge whose shape shows its state. */
 export function Badge({ id, state }: { readonly id: number | string; readonly state: string }): JSX.Element {
   return (
     <span class={`badge ${state}`} aria-hidden="true">

@@ -1,20 +1,20 @@
-/** What can be done to a node or a link: the command line that does it, and what follows, to be read before it is done. Pure. */
+/** The actions for a node or a link, each with its command line and a description of its effect. Pure. */
 import type { ClusterView, LinkView, NodeView } from "./cluster_view.ts";
 import * as texts from "./texts.ts";
 
 export interface Order {
   readonly title: string;
-  /** What a shell takes, after `proa`. */
+  /** The arguments after `proa`. */
   readonly command: string;
-  /** What follows. */
+  /** The effect, shown before the action runs. */
   readonly effect: string;
-  /** Whether it mends what is broken. */
+  /** Whether the action repairs a fault. */
   readonly isCure?: true;
-  /** The node that should not be asked to do it, where another can. */
+  /** The node that should not receive the request, if another node can. */
   readonly spares?: number;
 }
 
-/** For a cluster that is no demo this is all: nodes are not killed from afar. */
+/** The only action on a cluster that is not a demo, because real nodes cannot be killed remotely. */
 export function leaderOrders(node: NodeView, { leader, space }: ClusterView): readonly Order[] {
   if (node.state !== "follower" || node.peer?.active !== true || leader === null) return [];
   const effect = `Node ${String(leader)} transfers leadership. Writes pause for a few milliseconds.`;
@@ -67,7 +67,7 @@ export function nodeOrders(node: NodeView, cluster: ClusterView): readonly Order
   ];
 }
 
-/** What the cluster loses with a node. */
+/** Describes the effect of losing a node. */
 function lossOf({ state, isVoter, peer }: NodeView, { up, quorum, leader }: ClusterView): string {
   const counts = isVoter && (state === "leader" || peer?.active === true);
   if (!counts)
@@ -117,7 +117,7 @@ export function linkOrders(link: LinkView, cluster: ClusterView): readonly Order
   ];
 }
 
-/** What is broken anywhere can be mended with one order. */
+/** Heals all links and resumes all paused nodes. */
 export const healAll: Order = {
   title: "Heal all",
   command: "demo heal",

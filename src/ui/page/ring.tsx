@@ -1,4 +1,7 @@
-/** The nodes on a circle with the links between them. It is for the pointer: the table and the buttons of the links do the same by keyboard. */
+/**
+ * Draws the nodes on a circle, with their links. It is pointer-only: the table and the link buttons offer the same by
+ * keyboard.
+ */
 import type { JSX } from "preact";
 import type { ClusterView, LinkView, NodeView } from "./cluster_view.ts";
 import { samples, selected } from "./state.ts";
@@ -91,8 +94,8 @@ function Link({ link, from, to }: Ends): JSX.Element {
 }
 
 /**
- * A dot on its way from the leader to a node that it hears, a step further with each look at the cluster. An animation would
- * look smoother, and take a tenth of a core from a cluster on the same machine.
+ * A dot that moves from the leader to an active peer, one step for each poll. An animation would look smoother, but
+ * would take a tenth of a core from a cluster on the same machine.
  */
 function Beat({ from, to }: { readonly from: Point; readonly to: Point }): JSX.Element {
   const share = ((samples.length % beatSteps) + 2) / (beatSteps + 3);
@@ -101,7 +104,7 @@ function Beat({ from, to }: { readonly from: Point; readonly to: Point }): JSX.E
 
 const beatSteps = 5;
 
-/** The fault of a link, or how long a heartbeat takes. Beside the line where it is too short for the text. */
+/** A link's fault or round-trip time. It is placed beside the line if the line is too short for the text. */
 function Label({
   link,
   from,

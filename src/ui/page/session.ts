@@ -1,4 +1,4 @@
-/** Who uses the page, on a cluster that asks for a user: the token that goes with each request, kept until the tab is closed. */
+/** The signed-in user, and the token that is sent with each request. Both are kept until the tab is closed. */
 import { signal } from "@preact/signals";
 
 export interface Session {
@@ -8,10 +8,10 @@ export interface Session {
 
 const place = "proa.session";
 
-/** Null on clusters without users, and before somebody has signed in. */
+/** Null without authentication, and before sign-in. */
 export const session = signal<Session | null>(remembered());
 
-/** Whether a request was refused because it had no valid user. */
+/** Whether a request was rejected as unauthenticated. */
 export const isSignInNeeded = signal(false);
 
 export function begin(begun: Session | null): void {
@@ -21,7 +21,7 @@ export function begin(begun: Session | null): void {
     if (begun === null) sessionStorage.removeItem(place);
     else sessionStorage.setItem(place, JSON.stringify(begun));
   } catch {
-    // The browser keeps nothing for this page: after a reload the user signs in again.
+    // Storage is unavailable, so the user must sign in again after a reload.
   }
 }
 

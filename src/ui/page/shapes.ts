@@ -1,7 +1,7 @@
-/** What the nodes answer, as far as the page reads it; `GET /v1/openapi.json` describes the whole. */
+/** The fields of API responses that the dashboard reads. `GET /v1/openapi.json` describes all of them. */
 import type { HealthStatus } from "../../lib/alarms.ts";
 
-/** `none`: the node does not have the space. */
+/** `none`: the node does not host the space. */
 export type Role = "follower" | "preCandidate" | "candidate" | "leader" | "none";
 
 export interface NodeStatus {
@@ -42,7 +42,7 @@ export interface Server {
   readonly service: string;
 }
 
-/** What a leader knows of another node. */
+/** The leader's view of another node. */
 export interface Peer {
   readonly id: number;
   readonly match: number;
@@ -65,7 +65,7 @@ export interface NodesAnswer {
   readonly nodes: readonly NodeReply[];
 }
 
-/** One direction of a link that is broken on purpose. */
+/** An injected fault on one direction of a link. */
 export interface LinkFault {
   readonly from: number;
   readonly to: number;
@@ -83,20 +83,20 @@ export interface DemoState {
 
 /** The cluster at one moment, as one node saw it. */
 export interface Sample {
-  /** The space that it is of. */
+  /** The space that was sampled. */
   readonly space: string;
   /** Milliseconds since 1970, by the clock of the browser. */
   readonly at: number;
-  /** The node that was asked. */
+  /** The node that was polled. */
   readonly asked: number;
   readonly nodes: readonly NodeReply[];
   /** Keys and ranges that the page itself had read. */
   readonly ownReads: number;
-  /** Null where the page may not give orders. */
+  /** Null if the page cannot run demo commands. */
   readonly demo: DemoState | null;
 }
 
-/** A version of a key, or where it was deleted. Bytes that are no text come in base64. */
+/** A version of a key, or its deletion. Bytes that are not UTF-8 are in base64. */
 export interface Version {
   readonly mod_revision: number;
   readonly create_revision?: number;

@@ -1,4 +1,7 @@
-/** Single keys: 1 to 9 choose a node, P stops the time, / finds a key. They can be switched off, for those who dictate or press keys by chance. */
+/**
+ * Single-key shortcuts: 1 to 9 select a node, P pauses, / finds a key. They can be disabled, for speech input or
+ * against accidental key presses.
+ */
 import { signal } from "@preact/signals";
 import { selected, togglePause, view } from "./state.ts";
 
@@ -11,7 +14,7 @@ export function toggleShortcuts(): void {
   try {
     localStorage.setItem(setting, shortcutsAreOn.value ? "on" : "off");
   } catch {
-    // The browser keeps nothing for this page: the switch holds until it is closed.
+    // Storage is unavailable, so the setting lasts only until the page is closed.
   }
 }
 

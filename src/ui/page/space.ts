@@ -1,4 +1,4 @@
-/** The space that the page shows. Its name stands in the address, so that a reload keeps it, and a link leads to it. */
+/** The space that the page shows. Its name is in the URL, so that it survives a reload and can be linked to. */
 import { signal } from "@preact/signals";
 
 export const defaultSpace = "default";
@@ -7,17 +7,17 @@ const parameter = "space";
 
 export const space = signal(named());
 
-/** Shows another one. The browser's way back leads to the one before. */
+/** Switches to another space. The browser's Back button returns to the previous one. */
 export function enterSpace(name: string): void {
   if (name === space.value) return;
-  const address = new URL(location.href); // with what stands after the #
+  const address = new URL(location.href); // keeps the fragment
   if (name === defaultSpace) address.searchParams.delete(parameter);
   else address.searchParams.set(parameter, name);
   history.pushState(null, "", address);
   space.value = name;
 }
 
-/** What a path under `/v1` means in the space that is shown. */
+/** The full path of a `/v1` route in the current space. */
 export function pathInSpace(path: string): string {
   const { value: name } = space;
   return name === defaultSpace ? `/v1/${path}` : `/v1/spaces/${encodeURIComponent(name)}/${path}`;

@@ -1,17 +1,17 @@
-/** Which spaces there are, and how full they are, as the node says that is asked. */
+/** The list of spaces and their usage, as the connected node reports them. */
 import { effect, signal } from "@preact/signals";
 import { getSpaces, type Space } from "./api.ts";
 import { latest } from "./state.ts";
 
-/** As the node lists them, `default` first; none until they are known, and where nodes know no spaces. */
+/** In the node's order, `default` first. Empty until loaded, and on builds without spaces. */
 export const spaces = signal<readonly Space[]>([]);
 
-/** How often they are asked for; where they are many, the answer is long. Milliseconds. */
+/** The poll interval. It is longer with many spaces, because the response is large. Milliseconds. */
 const everyMs = 5000;
 const manyEveryMs = 30_000;
 const many = 500;
 
-/** Asks again and again while the page is seen and a node answers. */
+/** Polls the spaces while the page is visible and a node responds. */
 export function watchSpaces(): void {
   let dueAt = 0;
   let leaders = "";

@@ -1,4 +1,4 @@
-/** All spaces of the cluster, and the choice of the one that the rest of the page is about. */
+/** The table of all spaces, and the selector of the space that the rest of the page shows. */
 import { signal } from "@preact/signals";
 import type { JSX } from "preact";
 import type { Space } from "./api.ts";
@@ -8,16 +8,16 @@ import { spaces, withoutStatus } from "./spaces.ts";
 import { lostSince, spaceProblem } from "./state.ts";
 import { bytes, integer, plural } from "./texts.ts";
 
-/** So many stand in the table at a time. */
+/** The maximum number of rows in the table. */
 const shownMax = 100;
-/** From so many on they can be looked for. */
+/** With at least this many spaces, a search field is shown. */
 const searchedMin = 10;
-/** From this share of its quota on a space is marked. */
+/** A space is highlighted when it uses at least this share of its quota. */
 const nearlyFull = 0.9;
 
 const wanted = signal("");
 
-/** In the header. Nothing where there is but one space. */
+/** The selector in the header. Hidden if there is only one space. */
 export function SpaceChoice(): JSX.Element | null {
   const names = spaces.value.map(({ name }) => name);
   if (names.length < 2 && space.value === defaultSpace) return null;
@@ -132,7 +132,7 @@ function Cell({ label, value, isWarning = false }: CellProps): JSX.Element {
   );
 }
 
-/** In place of all else where the space of the address does not exist, or no longer. */
+/** Replaces the page if the space in the URL does not exist. */
 export function MissingSpace(): JSX.Element {
   return (
     <div class="opening missing">

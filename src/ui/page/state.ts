@@ -1,4 +1,4 @@
-/** What the page knows: samples of the cluster, twice a second, and the moment of them that is shown. */
+/** The dashboard's state: samples of the cluster, taken twice a second, and the time that is displayed. */
 import { computed, signal } from "@preact/signals";
 import * as api from "./api.ts";
 import { type ClusterView, silenced, staleReason, viewOf } from "./cluster_view.ts";
@@ -7,34 +7,34 @@ import { isSignInNeeded } from "./session.ts";
 import type { DemoState, Sample } from "./shapes.ts";
 import { space } from "./space.ts";
 
-/** How often the cluster is looked at; while nobody sees the page, for the sign in its title alone. Milliseconds. */
+/** The poll interval. A hidden page polls slowly, only to update the status in its title. Milliseconds. */
 const lookEveryMs = 500;
 const hiddenEveryMs = 5000;
-/** While the cluster does so many puts a second, or more, it has better things to do than to answer the page. */
+/** At this many puts per second or more, the page polls less often to reduce its load on the cluster. */
 const busyPuts = 2000;
 const busyEveryMs = 2000;
-/** While there is no leader, the next one is awaited. */
+/** Polls faster without a leader, to show the election result quickly. */
 const leaderlessEveryMs = 200;
 /** How far back the page can show the cluster. Milliseconds. */
 export const memoryMs = 10 * 60_000;
 
-/** In the order of their times. The array is changed in place: read it where {@link latest} is read. */
+/** Oldest first. The array is mutated in place, so read {@link latest} too in order to subscribe to changes. */
 export const samples: Sample[] = [];
 export const latest = signal<Sample | null>(null);
 
-/** The moment that is shown; null is now. */
+/** The displayed time; null for the live view. */
 export const moment = signal<number | null>(null);
 
-/** Whether nobody sees the page. */
+/** Whether the page is hidden. */
 export const isHidden = signal(document.hidden);
 
-/** Since when no node has answered; null while one does. */
+/** Since when no node has responded; null while one does. */
 export const lostSince = signal<number | null>(null);
 
-/** Why there is nothing to see of the space in the address; null where there is. */
+/** Why the space in the URL cannot be shown; null if it can. */
 export const spaceProblem = signal<string | null>(null);
 
-/** Whether the cluster is a demo, and whether it may be broken from here. */
+/** Whether the cluster is a demo, and whether this page may inject faults. */
 export const demoAccess = signal<"unknown" | "none" | "locked" | "open">("unknown");
 
 /** A node, or a link as two of them. */
@@ -64,7 +64,7 @@ export function sampleAt(at: number): Sample | undefined {
   return samples.findLast((sample) => sample.at <= at) ?? samples[0];
 }
 
-/** Since when node `id` had not answered at the moment `at`; null where it did, or never has. */
+/** When node `id` last responded at or before `at`; null if it never did. */
 function silentSince(id: number, at: number): number | null {
   const answered = samples.findLast(
     (sample) => sample.at <= at && sample.nodes.some((node) => node.id === id && node.status !== null),
@@ -72,10 +72,10 @@ function silentSince(id: number, at: number): number | null {
   return answered?.at ?? null;
 }
 
-/** Ends the pause before the next look: something has just happened. */
+/** Triggers the next poll immediately. */
 export let lookSoon = (): void => undefined;
 
-/** Looks at the cluster for as long as the page is open. */
+/** Polls the cluster for as long as the page is open. */
 export async function watchCluster(): Promise<never> {
   document.addEventListener("visibilitychange", () => {
     isHidden.value = document.hidden;
@@ -94,7 +94,7 @@ export async function watchCluster(): Promise<never> {
   }
 }
 
-/** Between the beginnings of two looks. */
+/** The interval between the starts of two polls. */
 function pauseMs(): number {
   if (isHidden.value) return hiddenEveryMs;
   if (view.peek()?.leader === null) return leaderlessEveryMs;
@@ -126,7 +126,7 @@ async function look(): Promise<void> {
   latest.value = sample;
 }
 
-/** Of a space that is no longer shown nothing says how the next one was. */
+/** Discards the samples of the previous space. */
 function forget(): void {
   samples.length = 0;
   moment.value = stillEnd.value = selected.value = null;
@@ -146,7 +146,7 @@ export function knownServices(): readonly string[] {
   return latest.value?.nodes.map(({ service }) => service) ?? [];
 }
 
-/** Where lanes and charts end while a moment is shown, so that they stand still, too; null while they go on. */
+/** The fixed end of the timeline and charts while the page is paused; null in the live view. */
 export const stillEnd = signal<number | null>(null);
 
 export function goTo(at: number): void {
@@ -154,7 +154,7 @@ export function goTo(at: number): void {
   moment.value = at;
 }
 
-/** Stops the time of the page, or lets it go on. */
+/** Pauses or resumes the live view. */
 export function togglePause(): void {
   const now = latest.value?.at ?? null;
   if (moment.value === null && now !== null) goTo(now);

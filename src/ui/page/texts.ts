@@ -1,9 +1,9 @@
-/** Numbers, times and lists as the page writes them. */
+/** Formats numbers, times and lists for the dashboard. */
 
 const whole = new Intl.NumberFormat("en-US", { maximumFractionDigits: 0 });
 const short = new Intl.NumberFormat("en-US", { notation: "compact", maximumSignificantDigits: 3 });
 
-/** `1,042`, or a dash where there is none. */
+/** `1,042`, or a dash for a missing value. */
 export function integer(value: number | null | undefined): string {
   return value === null || value === undefined ? "–" : whole.format(value);
 }
@@ -56,7 +56,7 @@ export function plural(value: number, word: string): string {
   return `${integer(value)} ${word}${value === 1 ? "" : "s"}`;
 }
 
-/** ` --space NAME` for commands about a space; nothing for the one that they mean by themselves. */
+/** ` --space NAME` for a command; empty for the space `default`. */
 export function spaceFlag(name: string): string {
   return name === "default" ? "" : ` --space ${name}`;
 }

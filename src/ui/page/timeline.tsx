@@ -1,4 +1,4 @@
-/** What happened, and why: a lane for each node shows which led when, a list says what each of them did. */
+/** The timeline: a lane for each node that shows when it was leader, and a list of events. */
 import { computed, signal } from "@preact/signals";
 import type { JSX } from "preact";
 import { useLayoutEffect, useRef } from "preact/hooks";
@@ -31,7 +31,7 @@ export const range = computed(() => {
   return { start: end - spanMs.value, end };
 });
 
-/** So many events are in the document at a time; more come as the list is scrolled to its beginning. */
+/** The initial number of rendered events. More are added when the list is scrolled to the top. */
 const shownMin = 150;
 const shownCount = signal(shownMin);
 
@@ -196,14 +196,14 @@ function Entry({ event, mark }: { readonly event: Happening; readonly mark: stri
   );
 }
 
-/** Events that follow each other in one term. */
+/** Groups consecutive events by term. */
 function groupsOf(
   events: readonly Happening[],
 ): readonly { readonly key: string; readonly term: number; readonly events: readonly Happening[] }[] {
   const groups: { key: string; term: number; events: Happening[] }[] = [];
   for (const event of events) {
     const last = groups.at(-1);
-    // What an old leader still does in its term belongs to the story of the new one.
+    // Late events of an old leader are listed under the newer term.
     if (last !== undefined && event.term <= last.term) last.events.push(event);
     else groups.push({ key: event.key, term: event.term, events: [event] });
   }
