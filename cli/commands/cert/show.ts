@@ -2,7 +2,7 @@
 import { existsSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 import { tlsPathsOf } from "../../client/security.ts";
-import type { Context } from "../../context.ts";
+import { type Context, timeoutMsDefault } from "../../context.ts";
 import { readClientEndpoint } from "../../../src/client/endpoints.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
 import { hasCode } from "../../../src/lib/system_errors.ts";
@@ -33,11 +33,12 @@ export async function showCertificates(
   context: Context,
 ): Promise<void> {
   const sources = named.length > 0 ? named : certificatesIn(options.dir);
+  const timeoutMs = context.globals.timeoutMs ?? timeoutMsDefault; // for each endpoint
   const shown: Shown[] = [];
   for (const source of sources) {
     const endpoint = endpointOf(source);
     if (endpoint === null) shown.push(...ofFile(source, options));
-    else shown.push(await ofEndpoint(endpoint, options.ca ?? tlsPathsOf(context)?.ca ?? null));
+    else shown.push(await ofEndpoint(endpoint, options.ca ?? tlsPathsOf(context)?.ca ?? null, timeoutMs));
   }
   context.output.result(shown.map(jsonOf), () => shown.map(textOf).join("\n"));
   const [problem] = shown.flatMap((one) => one.problem ?? []);
@@ -63,8 +64,8 @@ function endpointOf(source: string): string | null {
   return reading.ok && !existsSync(source) ? reading.endpoint.replace(/\/.*/, "") : null;
 }
 
-async function ofEndpoint(endpoint: string, ca: string | null): Promise<Shown> {
-  const { certificate, problem } = await certificateOf(endpoint, ca);
+async function ofEndpoint(endpoint: string, ca: string | null, timeoutMs: number): Promise<Shown> {
+  const { certificate, problem } = await certificateOf(endpoint, ca, timeoutMs);
   return { source: endpoint, facts: factsOf(certificate), problem };
 }
 

@@ -3,6 +3,9 @@ import type { ProaError } from "../../lib/errors.ts";
 import type { ClientMaterial, TlsPaths } from "./credentials.ts";
 import { completePaths, readMaterial, stateOfFiles } from "./files.ts";
 
+/** How long the diagnosis of a failed connection may delay the error. Milliseconds. */
+const diagnosisMs = 1500;
+
 export class ClientFiles {
   private readonly paths: TlsPaths;
   private seen = "";
@@ -27,6 +30,6 @@ export class ClientFiles {
 
   async explain(endpoint: string): Promise<ProaError | null> {
     const { explainFailure } = await import("./explain.ts");
-    return explainFailure(endpoint, { material: this.materialFor(), paths: this.paths });
+    return explainFailure(endpoint, { material: this.materialFor(), paths: this.paths }, diagnosisMs);
   }
 }

@@ -9,13 +9,11 @@ import { factsOf, parseCertificate } from "./inspect.ts";
 import { instantText } from "./instant.ts";
 import { splitPem, tlsError } from "./pem.ts";
 
-/** How long the other end may take for its handshake. Milliseconds. */
-const shakeMs = 1500;
-
 /** The reason, as an error with the code TLS_FAILED; null where both ends can speak to each other as far as can be seen. */
 export async function explainFailure(
   endpoint: string,
   { material, paths }: { readonly material: ClientMaterial; readonly paths: TlsPaths },
+  timeoutMs: number,
 ): Promise<ProaError | null> {
   try {
     checkMaterial(material, paths, ["client"]);
@@ -23,7 +21,7 @@ export async function explainFailure(
     if (error instanceof ProaError) return error;
     throw error;
   }
-  const shown = await shownBy(endpoint, material);
+  const shown = await shownBy(endpoint, material, timeoutMs);
   if (shown === "plain") return speaksPlain(endpoint);
   return shown === null ? null : problemOf(shown, { endpoint, ca: material.ca ?? null, path: paths.ca });
 }
@@ -35,13 +33,14 @@ export async function explainFailure(
 export async function certificateOf(
   endpoint: string,
   ca: string | null,
+  timeoutMs: number,
 ): Promise<{ readonly certificate: X509Certificate; readonly problem: string | null }> {
   const material = readMaterial({ ca, cert: null, key: null });
-  const shown = await shownBy(endpoint, material);
+  const shown = await shownBy(endpoint, material, timeoutMs);
   if (shown === "plain") throw speaksPlain(endpoint);
   if (shown === null) {
     throw new ProaError("UNREACHABLE", `Cannot get the certificate of ${endpoint}: no TLS server responds`, {
-      hint: "see which nodes serve: proa cluster status",
+      hint: "allow a distant node more time with --timeout, or see which nodes serve: proa cluster status",
     });
   }
   const known = ca === null ? { ...shown, isTrusted: true } : shown;
@@ -68,7 +67,7 @@ interface Shown {
 }
 
 /** `plain` for a server that speaks no TLS, null for none at all. */
-function shownBy(endpoint: string, material: ClientMaterial): Promise<Shown | "plain" | null> {
+function shownBy(endpoint: string, material: ClientMaterial, timeoutMs: number): Promise<Shown | "plain" | null> {
   const { hostname, port } = new URL(`https://${endpoint}`);
   const to = { host: hostname.replace(/^\[|\]$/g, ""), port: Number(port || 443) };
   let end = (): void => undefined;
@@ -85,7 +84,7 @@ function shownBy(endpoint: string, material: ClientMaterial): Promise<Shown | "p
     });
     socket.on("error", (error) => resolve(isForeign(error) ? "plain" : null));
     socket.on("close", () => resolve(null));
-    const timer = setTimeout(() => resolve(null), shakeMs);
+    const timer = setTimeout(() => resolve(null), timeoutMs);
     end = () => {
       clearTimeout(timer);
       socket.destroy();

@@ -10,7 +10,7 @@ import { clientOf } from "./client_certificate.ts";
 import type { TlsCredentials, TlsPaths } from "./credentials.ts";
 import { explainFailure } from "./explain.ts";
 import type { TlsRestrictions } from "./restrictions.ts";
-import { TlsServerSide } from "./server_side.ts";
+import { handshakeMs, TlsServerSide } from "./server_side.ts";
 
 export interface PeerTlsOptions {
   readonly credentials: TlsCredentials;
@@ -64,7 +64,7 @@ export class PeerTls {
   async explain({ host, port }: Place): Promise<string | null> {
     const { credentials, paths } = this.options;
     const endpoint = `${host.includes(":") ? `[${host}]` : host}:${port}`;
-    return (await explainFailure(endpoint, { material: credentials.current(), paths }))?.message ?? null;
+    return (await explainFailure(endpoint, { material: credentials.current(), paths }, handshakeMs))?.message ?? null;
   }
 }
 

@@ -28,7 +28,7 @@ export type Unwrapped = (socket: Socket, client: ClientConnection) => void;
 /** The first byte of a TLS connection: a record of a handshake. No method of HTTP and no frame of ours begins so. */
 const handshakeRecord = 0x16;
 /** How long a client may take for its handshake. Milliseconds. */
-const handshakeMs = 20_000;
+export const handshakeMs = 20_000;
 
 export class TlsServerSide {
   private engine: { readonly material: TlsMaterial; readonly server: Server } | null = null;
