@@ -1,6 +1,7 @@
 /** A follower hands a write to a leader that answers in every way that a network allows. Nothing may run twice. */
 import { expect, test } from "bun:test";
 import { ProaError } from "../../src/lib/errors.ts";
+import { withSlowProxy } from "../helpers/slow_proxy.ts";
 import { expectFields } from "./expect_fields.ts";
 import { errorOf, withCluster } from "./service_cluster.ts";
 import type { ServiceCluster } from "./service_cluster.ts";
@@ -163,4 +164,16 @@ test("a write that is forwarded in a circle runs once, when the circle is broken
     expect((await waiting).status).toBe(200);
     const read = await fetch(`${leader.url}/v1/kv/k`);
     expect(read.headers.get("x-proa-version")).toBe("1");
+  }));
+
+test("forwards to a leader whose connections take more than a second to open", () =>
+  withCluster(3, async (cluster) => {
+    const leader = await cluster.leader();
+    const { url } = await cluster.follower();
+    await withSlowProxy(leader.service.port, 1100, async (endpoint) => {
+      cluster.redirect(leader.id, endpoint);
+      const headers = { "X-Proa-Timeout-Ms": "15000" };
+      const response = await fetch(`${url}/v1/kv/k`, { method: "PUT", body: "v", headers });
+      expect([response.status, await response.json()]).toMatchObject([200, { revision: 2 }]);
+    });
   }));

@@ -5,11 +5,14 @@ import type { Security } from "../../client/security.ts";
 import type { Clock, NodeService } from "../../node/mod.ts";
 import type { NodeId } from "../../raft/mod.ts";
 import type { RpcRequest } from "../../wire/mod.ts";
-import type { Access } from "../access/access.ts";
+import { type Access, ownCaller } from "../access/access.ts";
+import { groupZero } from "../group.ts";
 import type { PeerLinks } from "./peer_links.ts";
 
 /** How long a connection may take to open: well below what clients wait, so that the next leader can still be asked. Milliseconds. */
-const connectTimeoutMs = 1000;
+const promptConnectMs = 1000;
+/** The limit for a connection that opens in the background, where it delays no request. Milliseconds. */
+const backgroundConnectMs = 20_000;
 
 /** Lets a forwarding connection use the descriptors reserved for peers. It grants no permission. */
 export const peerHeader = "x-proa-peer";
@@ -31,6 +34,9 @@ export class LeaderConnections {
   private readonly security: Security;
   /** By endpoint, so that a node which moved is reached where it is now. */
   private readonly connections = new Map<string, RpcConnection>();
+  /** Connections to nodes that are too distant for {@link promptConnectMs}, by endpoint. Used only while they are open. */
+  private readonly distant = new Map<string, RpcConnection>();
+  private closed = false;
 
   constructor({ node, clock, links, security, access }: LeaderConnectionsOptions) {
     this.access = access;
@@ -44,27 +50,60 @@ export class LeaderConnections {
   forward(leader: NodeId, request: Omit<RpcRequest, "requestId">, done: (outcome: RpcOutcome) => void): void {
     const server = this.node.servers.find(({ id }) => id === leader);
     if (server === undefined) done({ kind: "notSent", reason: "its address is not known" });
-    else if (this.links === null) this.connection(server.service).request(request, done);
+    else if (this.links === null) this.send(server.service, request, done);
     else {
       const send = (sent: typeof request, answered: typeof done): void => {
-        this.connection(server.service).request(sent, answered);
+        this.send(server.service, sent, answered);
       };
       this.links.forward(leader, request, send, done);
     }
   }
 
   close(): void {
-    for (const connection of this.connections.values()) connection.close();
+    this.closed = true;
+    for (const connection of [...this.connections.values(), ...this.distant.values()]) connection.close();
   }
 
-  private connection(endpoint: string): RpcConnection {
-    const open = this.connections.get(endpoint);
+  private send(endpoint: string, request: Omit<RpcRequest, "requestId">, done: (outcome: RpcOutcome) => void): void {
+    const connection = this.connection(this.connections, endpoint, promptConnectMs);
+    if (connection.isOpen) return connection.request(request, done);
+    const distant = this.distant.get(endpoint);
+    if (distant?.isOpen === true) return distant.request(request, done);
+    const startedAt = this.clock.now();
+    connection.request(request, (outcome) => {
+      // A node that is down refuses the connection at once, and needs no second attempt.
+      const wasSlow = this.clock.now() - startedAt >= Math.min(promptConnectMs, request.timeoutMs) / 2;
+      if (outcome.kind === "notSent" && wasSlow && !this.closed) this.connectInBackground(endpoint);
+      done(outcome);
+    });
+  }
+
+  /** Opens a connection with a status request. The router's retries use the connection once it is open. */
+  private connectInBackground(endpoint: string): void {
+    const connection = this.connection(this.distant, endpoint, backgroundConnectMs);
+    if (connection.isOpen || connection.inFlight > 0) return;
+    const proof = this.access.proofOf(ownCaller);
+    const status = {
+      kind: "status",
+      consistency: "stale",
+      group: groupZero,
+      count: 0,
+      body: new Uint8Array(0),
+    } as const;
+    connection.request(
+      { ...status, hops: 1, timeoutMs: backgroundConnectMs, ...(proof !== null && { proof }) },
+      () => undefined,
+    );
+  }
+
+  private connection(pool: Map<string, RpcConnection>, endpoint: string, connectTimeoutMs: number): RpcConnection {
+    const open = pool.get(endpoint);
     if (open !== undefined) return open;
     const { clock: timers, security } = this;
     const authorization = null; // each request says whose it is
     const headers = () => ({ [peerHeader]: this.access.headersFor()["authorization"] ?? "yes" });
     const connection = new RpcConnection({ endpoint, timers, connectTimeoutMs, security, authorization, headers });
-    this.connections.set(endpoint, connection);
+    pool.set(endpoint, connection);
     return connection;
   }
 }
