@@ -33,6 +33,24 @@ describe("a cluster with users", () => {
     });
   });
 
+  test("suggests a grant to a role of the user, or a new role if the user has none", () =>
+    withCluster(1, async (cluster) => {
+      await enableUsers(cluster);
+      const { url } = await cluster.leader();
+      const denial = async (user: string) =>
+        (await send(url, `PUT ${key("b")}`, { headers: basic(user) })).answer["error"];
+      expect(await denial("reader")).toMatchObject({
+        hint: "root can grant it to all users with the role reading: proa role grant reading write b --user root",
+      });
+      // An existing role may have other permissions and users, so the hint must not reuse its name.
+      await send(url, "POST /v1/roles", { headers: basic("root"), body: { name: "nobody" } });
+      expect(await denial("nobody")).toMatchObject({
+        hint:
+          "root can grant it through a new role: proa role add nobody-2 --user root && " +
+          "proa role grant nobody-2 write b --user root && proa user grant nobody nobody-2 --user root",
+      });
+    }));
+
   test("tells root alone about its machines", async () => {
     await withCluster(1, async (cluster) => {
       await enableUsers(cluster);

@@ -16,13 +16,13 @@ function shellOf(demo: LocalDemo) {
     expect(status === 0 ? "" : `${line}: ${stdout}`).toBe("");
     return stdout;
   };
-  /** Follows the last command of the first finding or hint. The placeholders ROLE and NAME become `app`. */
+  /** Follows the last command of the first finding or hint. The placeholder NAME becomes `app`. */
   const follow = async (line: string): Promise<void> => {
     const { status, stdout } = await sh(line);
     expect([line, status]).not.toEqual([line, 0]);
     const suggested = /(?:→|^hint:).*\b(proa .*)/m.exec(stdout)?.[1];
     if (suggested === undefined) throw new Error(`${line} suggests no command: ${stdout}`);
-    await ok(suggested.replace(/\b(ROLE|NAME)\b/, "app"));
+    await ok(suggested.replace(/\bNAME\b/, "app"));
     await ok(line);
   };
   return { ok, follow };
@@ -61,8 +61,12 @@ test.skipIf(noTerminal !== null)(
       const hinted = /: (env .*proa .*)/.exec(
         await ok("script -qc 'proa put denied 1 --user ada' /dev/null </dev/null"),
       )?.[1];
-      await ok(`PROA_PASSWORD=other script -qec "${hinted?.replace("ROLE", "app") ?? "false"}" /dev/null`);
+      await ok(`PROA_PASSWORD=other script -qec "${hinted ?? "false"}" /dev/null`);
       await ok("proa put denied 1 --user ada");
+
+      await ok("proa user add bob");
+      await ok(/^hint: .*?: (proa .*)/m.exec(await ok("! proa put first 1 --user bob"))?.[1] ?? "false");
+      await ok("proa put first 1 --user bob");
 
       for (const line of [
         `put "it's a; key" 1`,

@@ -1,7 +1,7 @@
 /** Why a client is not served: it has not proved who it is (401), or may not do what it asks for (403). */
 import type { Lack } from "../../auth/permits.ts";
 import type { Rights } from "../../auth/rights.ts";
-import type { Rules } from "../../auth/rules.ts";
+import { rootRole, type Rules } from "../../auth/rules.ts";
 import { shownKey, utf8Text } from "../../client/keys/key_text.ts";
 import { ProaError } from "../../lib/errors.ts";
 import { prefixEnd, successor } from "../../lib/key_order.ts";
@@ -34,7 +34,7 @@ export const badAuthorization = (): ProaError =>
 export const unknownCertificate = (name: string, rules: Rules): ProaError =>
   unauthorized(
     `the client certificate is for ${JSON.stringify(name)}, and there is no such user`,
-    `sign in with --user, or add the user: proa user add ${quoteWord(name)} --no-password --role ${name === "admin" ? "root" : "ROLE"}${asRoot(rules)}`,
+    `sign in with --user, or add the user: proa user add ${quoteWord(name)} --no-password${name === "admin" ? " --role root" : ""}${asRoot(rules)}`,
   );
 
 export function barred(from: string, waitMs: number): ProaError {
@@ -69,10 +69,29 @@ export function forbidden(
   return new ProaError(
     "FORBIDDEN",
     `Cannot ${lack.access} ${what}: user ${user} lacks permission to ${lack.access} it`,
-    {
-      hint: `root can grant it to one of the roles of ${user}: proa role grant ROLE ${quoteLine(grant)}${asRoot(rules)}`,
-    },
+    { hint: grantHint(user, grant, { rules, space }) },
   );
+}
+
+/** The commands that grant a permission to `user`. A role that already has permissions in the space is preferred. */
+function grantHint(
+  user: string,
+  grant: readonly string[],
+  { rules, space }: { readonly rules: Rules; readonly space: string },
+): string {
+  const command = (...words: readonly string[]): string => `proa ${quoteLine(words)}${asRoot(rules)}`;
+  const roles = rules.users.get(user)?.roles ?? [];
+  const role = roles.find((name) => rules.roles.get(name)?.some((right) => right.space === space)) ?? roles[0];
+  if (role !== undefined)
+    return `root can grant it to all users with the role ${role}: ${command("role", "grant", role, ...grant)}`;
+  let name = user;
+  for (let suffix = 2; name === rootRole || rules.roles.has(name); suffix++) name = `${user}-${suffix}`;
+  const commands = [
+    command("role", "add", name),
+    command("role", "grant", name, ...grant),
+    command("user", "grant", user, name),
+  ];
+  return `root can grant it through a new role: ${commands.join(" && ")}`;
 }
 
 /** The flag that runs a suggested command as root. Without a password, root signs in with its certificate instead. */
