@@ -78,7 +78,7 @@ export function repeatedName(text: string): string | null {
 }
 
 /** The offset of the closing quote of the string at `start`; the end of the text if it is unterminated. */
-function stringEnd(text: string, start: number): number {
+export function stringEnd(text: string, start: number): number {
   for (let end = text.indexOf('"', start + 1); end !== -1; end = text.indexOf('"', end + 1)) {
     let slashes = 0;
     while (text[end - 1 - slashes] === "\\") slashes++;

@@ -156,3 +156,42 @@ test("a create that races with a delete never reports a conflict with a missing 
       expect(created).toBe(found === "a=new" ? "then, put" : "else, [a=old]/1");
     }
   }));
+
+test("a request with too many elements is rejected before it is decoded to its end", () =>
+  withEtcd(1, async (client) => {
+    // Each request is malformed at its end, so a full decoding would report another error.
+    const tooMany = "etcdserver: too many operations in txn request";
+    const repeated = (...field: number[]) =>
+      Buffer.concat([Buffer.alloc(1_000_000, Uint8Array.from(field)), Uint8Array.of(0x80)]);
+    for (const tag of [0x0a, 0x12, 0x1a])
+      await expect(client.grpc.call("/etcdserverpb.KV/Txn", repeated(tag, 0))).rejects.toThrow(tooMany);
+    await expect(client.grpc.call("/etcdserverpb.Cluster/MemberAdd", repeated(0x0a, 0))).rejects.toThrow(
+      "request is too large",
+    );
+    const post = async (path: string, body: string) =>
+      (await fetch(client.url + path, { method: "POST", body })).text();
+    const list = (name: string) => `{"${name}":[${"{},".repeat(200_000)}]}`;
+    for (const name of ["compare", "success", "unknown"])
+      expect(await post("/v3/kv/txn", list(name))).toContain(tooMany);
+    for (const path of ["/v3/kv/range", "/v3/watch"])
+      expect(await post(path, list("unknown"))).toContain("request is too large");
+    expect(await post("/v3/kv/range", JSON.stringify({ key: "YQ==", unknown: '\\",{['.repeat(20_000) }))).toContain(
+      "header",
+    );
+  }));
+
+test("the largest nested transaction is accepted over gRPC and as JSON", () =>
+  withEtcd(1, async (client) => {
+    const times = <T>(count: number, item: T): T[] => Array.from({ length: count }, () => item);
+    const inner = opTxn({
+      if: times(64, is("a", "1")),
+      then: times(63, opGet("a", "b")),
+      else: times(64, opGet("a", "b")),
+    });
+    expect(await txn(client, { else: times(64, inner) })).toBe("then"); // 8,192 operations
+    const get = { request_range: { key: "YQ==", range_end: "Yg==", limit: 1, keys_only: true } };
+    const compare = times(64, { key: "YQ==", target: "VALUE", result: "EQUAL", value: "MQ==" });
+    const failure = times(64, { request_txn: { compare, success: times(63, get), failure: times(64, get) } });
+    const response = await fetch(`${client.url}/v3/kv/txn`, { method: "POST", body: JSON.stringify({ failure }) });
+    expect(await response.json()).toMatchObject({ succeeded: true });
+  }));

@@ -4,6 +4,8 @@ import { CorruptError, type ErrorCode, ProaError } from "../../lib/errors.ts";
 import { grpcCodes, type GrpcStatus } from "../../net/http2/mod.ts";
 import { reportInternalError } from "../../net/http/failure_boundary.ts";
 import { OutOfServiceError } from "../../service/alarms.ts";
+import { TooManyFieldsError } from "./proto/binary.ts";
+import { TxnRequest } from "./proto/kv_messages.ts";
 
 /** An error as a client of etcd gets it. */
 export class EtcdError extends Error implements GrpcStatus {
@@ -107,6 +109,8 @@ const namesOfCodes: Partial<Record<ErrorCode, EtcdErrorName>> = {
 export function statusOfError(error: unknown, user?: Caller): GrpcStatus | null {
   if (error instanceof EtcdError) return error;
   if (error instanceof OutOfServiceError) return etcdError("corrupt");
+  if (error instanceof TooManyFieldsError)
+    return etcdError(error.type === TxnRequest ? "tooManyOps" : "requestTooLarge");
   if (error instanceof CorruptError)
     return { code: grpcCodes.internal, message: `cannot read the message: ${error.message}` };
   if (!(error instanceof ProaError)) return null;

@@ -13,6 +13,7 @@ import { httpStatusOf } from "./http_status.ts";
 import { JsonStream, splitObjects } from "./json_stream.ts";
 import { lateAnswer } from "./late_answer.ts";
 import { JsonMessageError, jsonOfMessage, parseMessage } from "./proto/json.ts";
+import { fieldsMaxOf } from "./request_size.ts";
 import type { ContextOf, Rpc, RpcCall, StreamRpc, UnaryRpc } from "./rpc.ts";
 
 /**
@@ -68,7 +69,11 @@ export class JsonGateway {
   }
 
   private async call(rpc: UnaryRpc, request: ServerRequest, call: StreamCall): Promise<ServerResponse> {
-    const message = parseMessage(rpc.request, await this.receive(request));
+    const message = parseMessage(
+      rpc.request,
+      await this.receive(request),
+      fieldsMaxOf(rpc.request, call.context.settings),
+    );
     const gone: { listener?: () => void } = {};
     const answer = rpc
       .handle(message, { ...call, onGone: (listener) => (gone.listener = listener) })
@@ -80,7 +85,8 @@ export class JsonGateway {
   private async stream(rpc: StreamRpc, request: ServerRequest, call: StreamCall): Promise<ServerResponse> {
     const objects = splitObjects(request.body, this.budget);
     const messages = (async function* () {
-      for await (const bytes of objects) yield parseMessage(rpc.request, bytes);
+      for await (const bytes of objects)
+        yield parseMessage(rpc.request, bytes, fieldsMaxOf(rpc.request, call.context.settings));
     })();
     const first = await messages.next(); // a malformed first message fails like a unary call
     const stream = new JsonStream(rpc);

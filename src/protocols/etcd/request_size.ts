@@ -2,13 +2,25 @@
 import { commandCeilings } from "../../wire/mod.ts";
 import { etcdError } from "./errors.ts";
 import type { EtcdContext } from "./context.ts";
-import type { PutRequest, TxnRequest } from "./proto/kv_messages.ts";
+import { type PutRequest, TxnRequest } from "./proto/kv_messages.ts";
+import type { Fields, MessageType } from "./proto/schema.ts";
 import type { EtcdSettings } from "./settings.ts";
+import { nestingFactorMax } from "./txn_checks.ts";
 
 /** etcd measures the log entry, which adds about this much to the request. */
 const requestOverheadBytes = 24;
 /** The tag and length of a field, approximately. */
 const fieldOverheadBytes = 3;
+
+/** The fields that an operation and a comparison take together in a large transaction, with some margin. */
+const fieldsPerOperation = 40;
+/** The limit for all other requests, whose only lists are peer URLs and watch filters. */
+const plainFieldsMax = 4096;
+
+/** Bounds the work of decoding a request, which blocks the event loop and precedes authorization. */
+export function fieldsMaxOf(type: MessageType<Fields>, { txnOperationsMax }: EtcdSettings): number {
+  return type === TxnRequest ? nestingFactorMax * txnOperationsMax * fieldsPerOperation : plainFieldsMax;
+}
 
 export function fitsRequestSize({ requestBytesMax }: EtcdSettings, bytes: number): boolean {
   return requestOverheadBytes + bytes <= Math.min(requestBytesMax, commandCeilings.valueBytesMax);

@@ -14,6 +14,7 @@ import { statusOfError } from "./errors.ts";
 import { decodeMessage, writeMessage } from "./proto/binary.ts";
 import type { Fields, MessageOf, MessageType } from "./proto/schema.ts";
 import { written } from "./commands.ts";
+import { fieldsMaxOf } from "./request_size.ts";
 
 /** What a call comes with besides its messages. */
 export interface RpcCall {
@@ -176,7 +177,7 @@ function runUnary(
   const fail = (error: unknown): void => endWith(call, context, error);
   try {
     rpc
-      .handle(decodeMessage(rpc.request, message), rpcCall)
+      .handle(decodeMessage(rpc.request, message, fieldsMaxOf(rpc.request, context.settings)), rpcCall)
       .then((answer) => {
         if (!hasResponded) call.respond((writer) => writeMessage(writer, rpc.response, answer));
       })
@@ -214,7 +215,7 @@ function openStream(
   return {
     message(bytes) {
       try {
-        receiver.message(decodeMessage(rpc.request, bytes));
+        receiver.message(decodeMessage(rpc.request, bytes, fieldsMaxOf(rpc.request, context.settings)));
       } catch (error) {
         receiver.cancelled();
         endWith(call, context, error);

@@ -7,7 +7,7 @@ import type { RequestOp, TxnRequest } from "./proto/kv_messages.ts";
 import { checkRange } from "./ranges.ts";
 
 /** Nesting multiplies the operations that the limit allows. This bounds their total, as a multiple of the limit. */
-const nestingFactorMax = 64;
+export const nestingFactorMax = 64;
 
 /** Throws the first error that it finds. */
 export function checkTxn(request: TxnRequest, txnOperationsMax: number): void {

@@ -8,21 +8,43 @@ const wireTypes = { varint: 0, fixed64: 1, bytes: 2, fixed32: 5 } as const;
 /** Messages in messages beyond this depth are refused: transactions nest as deep as a client likes. */
 export const depthMax = 100;
 
-/** Reads a whole message; bytes are views. Throws {@link CorruptError}. */
-export function decodeMessage<F extends Fields>(type: MessageType<F>, source: Uint8Array): MessageOf<MessageType<F>> {
-  return new Decoder(source).message(type, source.length, 0) as MessageOf<MessageType<F>>;
+/** A message exceeds the number of fields that its receiver is willing to decode. */
+export class TooManyFieldsError extends Error {
+  override readonly name = "TooManyFieldsError";
+
+  constructor(readonly type: MessageType<Fields>) {
+    super("the message has too many fields");
+  }
+}
+
+/**
+ * Decodes a message. Byte fields are views of `source`. Throws {@link CorruptError}, or {@link TooManyFieldsError} as
+ * soon as the fields that were read, plus the declared fields of each decoded message, exceed `fieldsMax`.
+ */
+export function decodeMessage<F extends Fields>(
+  type: MessageType<F>,
+  source: Uint8Array,
+  fieldsMax = Infinity,
+): MessageOf<MessageType<F>> {
+  return new Decoder(source, type, fieldsMax).message(type, source.length, 0) as MessageOf<MessageType<F>>;
 }
 
 class Decoder {
   private at = 0;
 
-  constructor(private readonly source: Uint8Array) {}
+  constructor(
+    private readonly source: Uint8Array,
+    private readonly root: MessageType<Fields>,
+    private fieldsLeft: number,
+  ) {}
 
   message(type: MessageType<Fields>, end: number, depth: number): Record<string, unknown> {
     if (depth > depthMax) throw new CorruptError(`messages are nested more than ${depthMax} deep`);
+    this.charge(type.list.length);
     const found: Record<string, unknown> = {};
     for (const field of type.list) found[field.name] = emptyValue(field);
     while (this.at < end) {
+      this.charge(1);
       const tag = this.number();
       const field = type.byNumber[Math.floor(tag / 8)];
       if (field === undefined) this.skip(tag % 8);
@@ -32,12 +54,20 @@ class Decoder {
     return found;
   }
 
+  private charge(fields: number): void {
+    this.fieldsLeft -= fields;
+    if (this.fieldsLeft < 0) throw new TooManyFieldsError(this.root);
+  }
+
   private field(found: Record<string, unknown>, field: NamedField, wireType: number, depth: number): void {
     const { name, kind, isRepeated } = field;
     const isVarint = kind !== "bytes" && kind !== "string" && kind !== "message";
     if (isVarint && isRepeated && wireType === wireTypes.bytes) {
       const end = this.length();
-      while (this.at < end) (found[name] as unknown[]).push(this.value(field, depth));
+      while (this.at < end) {
+        this.charge(1);
+        (found[name] as unknown[]).push(this.value(field, depth));
+      }
       return;
     }
     if (wireType !== (isVarint ? wireTypes.varint : wireTypes.bytes))

@@ -1,7 +1,7 @@
 /** Messages as JSON, as the gateway of etcd has them: names as in the API, bytes in base64, 64-bit numbers as texts. */
-import { readJsonText } from "../../../lib/json.ts";
+import { readJsonText, stringEnd } from "../../../lib/json.ts";
 import { decodeText } from "../../../lib/text_encoding.ts";
-import { depthMax } from "./binary.ts";
+import { depthMax, TooManyFieldsError } from "./binary.ts";
 import { emptyValue, type Fields, type MessageOf, type MessageType, type NamedField } from "./schema.ts";
 
 /** A text that stands for no message of the wanted type. */
@@ -9,15 +9,30 @@ export class JsonMessageError extends Error {
   override readonly name = "JsonMessageError";
 }
 
-/** Parses the JSON text of a message. An empty text is an empty message. Throws {@link JsonMessageError}. */
-export function parseMessage(type: MessageType<Fields>, bytes: Uint8Array): Record<string, unknown> {
+/**
+ * Parses the JSON text of a message. An empty text is an empty message. Throws {@link JsonMessageError}, or
+ * {@link TooManyFieldsError} before parsing. A JSON value counts as three fields, because it is slower to decode.
+ */
+export function parseMessage(type: MessageType<Fields>, bytes: Uint8Array, fieldsMax: number): Record<string, unknown> {
   const decoded = decodeText(bytes);
   if (!decoded.ok) throw new JsonMessageError(`invalid JSON: ${decoded.reason}`);
   const { text } = decoded;
+  if (hasMoreValues(text, fieldsMax / 3)) throw new TooManyFieldsError(type);
   const reading = readJsonText(text.trim() === "" ? "{}" : text);
   if (!reading.ok) throw new JsonMessageError(`invalid JSON: ${reading.reason}`);
   const json: unknown = /[:\s-]\d{16}/.test(text) ? JSON.parse(text, exactInteger) : reading.value;
   return messageOfJson(type, json ?? {});
+}
+
+/** Whether `text` has more than `max` commas and opening brackets outside of strings. */
+function hasMoreValues(text: string, max: number): boolean {
+  if (text.length <= max) return false;
+  for (let at = 0, count = 0; at < text.length; at++) {
+    const character = text[at];
+    if (character === '"') at = stringEnd(text, at);
+    else if ((character === "," || character === "{" || character === "[") && ++count > max) return true;
+  }
+  return false;
 }
 
 /** Clients send 64-bit ids as bare numbers, which a double would round. */
