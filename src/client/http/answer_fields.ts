@@ -24,9 +24,9 @@ export function numberHeader(answer: HttpAnswer, name: string): number {
   return Number(text);
 }
 
-/** The error for a successful response that lacks something this version expects. */
+/** The error for a request that succeeded, but whose response is missing a field that this version expects. */
 export function malformed(answer: HttpAnswer, missing: string): ProaError {
-  return new ProaError("INTERNAL", `Cannot read the response of ${answer.endpoint}: it lacks ${missing}`, {
+  return new ProaError("INTERNAL", `Cannot read the response of ${answer.endpoint}: ${missing} is missing`, {
     hint: "compare proa version with the version that proa cluster status --json shows",
     applied: "yes",
   });

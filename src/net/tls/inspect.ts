@@ -28,7 +28,7 @@ export function parseCertificate(pem: string | Uint8Array, path: string): X509Ce
     return new X509Certificate(pem);
   } catch (error) {
     const hint = "copy the file again: part of it is missing or changed";
-    throw tlsError(`Cannot use ${path}: its certificate is damaged`, { hint, cause: error });
+    throw tlsError(`Cannot use ${path}: its certificate is corrupt`, { hint, cause: error });
   }
 }
 
@@ -126,6 +126,6 @@ export function parseKey({ path, keys: [pem] }: PemFile): KeyObject {
     return createPrivateKey(pem);
   } catch (error) {
     const hint = "copy the file again: part of it is missing or changed";
-    throw tlsError(`Cannot use the key in ${path}: it is damaged`, { hint, cause: error });
+    throw tlsError(`Cannot use the key in ${path}: it is corrupt`, { hint, cause: error });
   }
 }

@@ -35,7 +35,7 @@ const transport: readonly Metric[] = [
   {
     name: "proa_transport_frames_refused_total",
     type: "counter",
-    help: "Frames at the replicate port that were damaged (corrupt), or of another cluster, key or protocol (foreign)",
+    help: "Frames rejected at the replicate port: malformed (corrupt), or from another cluster, key or protocol (foreign)",
     labels: ["reason"],
     read: ({ status }) => [
       { labels: { reason: "corrupt" }, value: status.transport.framesCorrupt },
