@@ -1,6 +1,6 @@
 /**
- * A file with a JSON line for each thing that somebody changed or was refused. Never holds up a node: lines wait in memory while the disk
- * takes others, and what it does not take is counted, told in the node's log, and named in the file once it takes lines again.
+ * The audit log: one JSON line for each change or denial. It never blocks the node: lines are buffered during a write.
+ * Lines that cannot be written are counted, and reported in the node's log and, once writes succeed again, in the file.
  */
 import { closeSync, fstatSync, fsyncSync, openSync, statSync, write } from "node:fs";
 import type { Logger } from "../lib/logger.ts";
@@ -9,24 +9,24 @@ import { errorCode } from "../lib/system_errors.ts";
 export type AuditFacts = Readonly<Record<string, unknown>>;
 
 export interface AuditLogOptions {
-  /** Appended to, and made where it is missing. */
+  /** The file is opened for appending, and created if it is missing. */
   readonly path: string;
   readonly node: number;
-  /** Whether each write to a key has a line, too. */
+  /** Whether writes to keys are logged too. */
   readonly writes: boolean;
   readonly logger: Logger;
   /** Milliseconds since 1970. */
   readonly now?: () => number;
 }
 
-/** More than that waits for a disk that is slow for seconds; beyond it lines are lost. Bytes. */
+/** The buffer limit, beyond which lines are dropped. Only a disk that stalls for seconds reaches it. Bytes. */
 const waitingBytesMax = 16 * 1024 * 1024;
-/** How long at least between two messages about lost lines. Milliseconds. */
+/** The minimum interval between warnings about lost lines. Milliseconds. */
 const complaintMs = 60_000;
-/** How often it is seen whether the file was moved away. Milliseconds. */
+/** The interval of checks for log rotation. Milliseconds. */
 const rotationMs = 1000;
 const minuteMs = 60_000;
-/** Sources with a line of their own in a minute; the others share one. */
+/** How many sources get their own line in a minute. The others share one line. */
 const sourcesMax = 1000;
 
 const utf8 = new TextEncoder();
@@ -38,9 +38,9 @@ export class AuditLog {
   private waiting: string[] = [];
   private waitingBytes = 0;
   private isWriting = false;
-  /** Called when nothing waits any more. */
+  /** Called when no lines are buffered. */
   private onIdle: () => void = () => undefined;
-  /** Whether the last line was cut off, so that the next begins with a new one. */
+  /** Whether the last line was truncated, so that the next write must start with a newline. */
   private isCut = false;
   private lost = 0;
   private complainedAt = -Infinity;
@@ -50,7 +50,7 @@ export class AuditLog {
   private minuteEndsAt = 0;
   private minuteTimer: ReturnType<typeof setTimeout> | null = null;
 
-  /** Throws what the system says where the file cannot be opened. */
+  /** Throws the system error if the file cannot be opened. */
   constructor(private readonly options: AuditLogOptions) {
     this.writes = options.writes;
     this.now = options.now ?? Date.now;
@@ -58,7 +58,7 @@ export class AuditLog {
     this.lookedAt = this.now();
   }
 
-  /** Appends a line. `facts` hold no value and no secret. */
+  /** Appends a line. `facts` must contain no stored value and no secret. */
   record(event: string, facts: AuditFacts): void {
     const line = `${JSON.stringify({ time: new Date(this.now()).toISOString(), node: this.options.node, event, ...facts })}\n`;
     if (this.waitingBytes + line.length > waitingBytesMax) return this.lose(1, "the disk is too slow");
@@ -67,7 +67,7 @@ export class AuditLog {
     this.flush();
   }
 
-  /** Counts a request without valid credentials: anybody can send any number of them. */
+  /** Counts a request without valid credentials, because any client can send an unlimited number of them. */
   countStranger(from: string, facts: AuditFacts): void {
     const source = this.strangers.has(from) || this.strangers.size < sourcesMax ? from : "others";
     const known = this.strangers.get(source);
@@ -82,7 +82,7 @@ export class AuditLog {
     this.minuteTimer.unref();
   }
 
-  /** Resolves once all that waits was written, or lost, and the file is closed. */
+  /** Resolves once all buffered lines are written or lost, and the file is closed. */
   async close(): Promise<void> {
     this.tellStrangers();
     if (this.isWriting) await new Promise<void>((resolve) => (this.onIdle = resolve));
@@ -110,7 +110,7 @@ export class AuditLog {
     for (const [from, { count, last }] of told) this.record("refused", { from, count, until, ...last });
   }
 
-  /** Lines that come while others are written leave together. */
+  /** Lines that arrive during a write form the next batch. */
   private flush(): void {
     if (this.isWriting) return;
     if (this.waiting.length === 0) return this.onIdle();
@@ -153,7 +153,7 @@ export class AuditLog {
     logger.log("error", "audit log incomplete", { path, lost: this.lost, reason, hint });
   }
 
-  /** A file that was moved or deleted is followed by a new one of the same name. */
+  /** Creates a new file with the same name if the file was moved or deleted. */
   private followRotation(): void {
     const now = this.now();
     if (now - this.lookedAt < rotationMs) return;
@@ -166,12 +166,12 @@ export class AuditLog {
       closeSync(this.file);
       this.file = next;
     } catch (error) {
-      this.lose(0, errorCode(error) ?? String(error)); // the old one takes the lines until the new one can be made
+      this.lose(0, errorCode(error) ?? String(error)); // the old file stays in use until the new file can be created
     }
   }
 }
 
-/** Only its owner may read who did what. */
+/** Only the owner may read the file. */
 function openLog(path: string): number {
   return openSync(path, "a", 0o600);
 }

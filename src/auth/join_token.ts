@@ -42,7 +42,7 @@ export function fingerprintOf(pem: string): string {
   return createHash("sha256").update(new X509Certificate(pem).raw).digest("hex");
 }
 
-/** Shows that `statement` comes from a host that knows the token. */
+/** Proves that `statement` comes from a host that knows the token. */
 export function proofOf({ verifier }: Pick<JoinToken, "verifier">, statement: string): string {
   return createHmac("sha256", verifier).update(statement).digest("hex");
 }

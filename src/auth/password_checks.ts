@@ -8,24 +8,24 @@ import type { User } from "./rules.ts";
 
 export type PasswordCheck =
   | { readonly kind: "right" | "wrong" }
-  /** Too many are being checked, or the source was wrong too often: it may try again later. */
+  /** Too many checks are queued, or the source sent too many wrong passwords. The client may retry later. */
   | { readonly kind: "busy" }
   | { readonly kind: "barred"; readonly waitMs: number };
 
-/** So few that the threads of the runtime have time for everything else, and that they take 64 MiB. */
+/** Leaves the runtime's thread pool free for other work, and limits hashing memory to 64 MiB. */
 const atOnceMax = 2;
 const waitingMax = 256;
-/** Of one source. */
+/** The limit on queued checks for one source. */
 const waitingOfSourceMax = 32;
-/** A source may be wrong so often at once, and once more after each pause. */
+/** A source may send this many wrong passwords in a burst, and one more after each pause. */
 const wrongMax = 10;
 const pauseMs = 3000;
 const sourcesMax = 10_000;
-/** Right passwords that are remembered, by a digest that only this process can make. */
+/** The size of the password cache. Its entries are digests under a key that only this process has. */
 const rememberedMax = 10_000;
 
 interface Source {
-  /** When it has its full allowance again, if it is right from now on. */
+  /** When the source regains its full allowance, unless it sends another wrong password. */
   freeAt: number;
   waiting: number;
   /** Settles when the last queued check of this source has ended. */
@@ -37,16 +37,16 @@ export class PasswordChecks {
   private readonly remembered = new Set<string>();
   /** Wrong passwords by source. Repeating one is no new guess, so an outdated client does not block its host. */
   private readonly rejected = new Set<string>();
-  /** What is being checked: many requests with one password take one check. */
+  /** Checks in flight. Concurrent requests with the same password share one check. */
   private readonly pending = new Map<string, Promise<PasswordCheck>>();
   private readonly sources = new Map<string, Source>();
   private readonly queue: (() => void)[] = [];
   private running = 0;
 
-  /** `now` in milliseconds; never goes back. */
+  /** `now` is a monotonic clock in milliseconds. */
   constructor(private readonly now: () => number) {}
 
-  /** `user` is undefined where there is none of this name, which takes as long to find wrong. */
+  /** `user` is undefined if the name is unknown. Rejecting an unknown name takes as long as rejecting a password. */
   check(name: string, password: string, user: User | undefined, from: string): Promise<PasswordCheck> {
     const since = user?.since ?? 0;
     const memo = createHmac("sha256", this.key).update(`${since}\n${name}\n${password}`).digest("base64");
@@ -118,7 +118,7 @@ export class PasswordChecks {
     return source;
   }
 
-  /** Those that have their full allowance are as good as new; where all were wrong lately, the oldest go. */
+  /** Evicts idle sources that have their full allowance, and then the oldest sources if the table is still full. */
   private forgetSources(): void {
     const now = this.now();
     for (const [from, { freeAt, waiting }] of this.sources)

@@ -1,6 +1,6 @@
 /**
- * Digests of passwords, by scrypt (RFC 7914): so slow, and with so much memory, that guessing is expensive. It runs on the threads of
- * the runtime, never on the node's own.
+ * Password digests with scrypt (RFC 7914), which is slow and memory-hard, so that guessing is expensive. Hashing runs
+ * on the runtime's thread pool, never on the event loop.
  *
  *     digest   u8 1, u8 log2 of N, u8 r, u8 p, 16 random bytes, 32 bytes of scrypt
  *
@@ -27,14 +27,14 @@ const hashBytes = 32;
 /** Costs 4 to 16. etcd uses 10 by default, and each step doubles the time. */
 const bcryptHash = /^\$2[aby]\$(0[4-9]|1[0-6])\$[./A-Za-z\d]{53}$/;
 
-/** What a node keeps of a password. A digest of another cost is compared at that cost. */
+/** The stored form of a password. Each digest is verified at the cost with which it was created. */
 export async function digestOf(password: string, cost = usualCost): Promise<Uint8Array> {
   const salt = randomBytes(saltBytes);
   const hash = await hashOf(password, salt, cost);
   return new Uint8Array(Buffer.concat([Uint8Array.of(version, cost.log2N, cost.r, cost.p), salt, hash]));
 }
 
-/** Whether `digest` is of `password`. Takes as long where there is no digest, so that nobody learns which users there are. */
+/** Whether `password` matches `digest`. An empty digest takes equally long, so timing does not reveal user names. */
 export async function isPassword(password: string, digest: Uint8Array): Promise<boolean> {
   const text = Buffer.from(digest).toString("latin1");
   if (bcryptHash.test(text)) return matchesBcrypt(password, text);
@@ -57,7 +57,7 @@ export function isStandardDigest(digest: Uint8Array): boolean {
 function hashOf(password: string, salt: Uint8Array, { log2N, r, p }: Cost): Promise<Uint8Array> {
   const options = { N: 2 ** log2N, r, p, maxmem: 256 * 2 ** usualCost.log2N * r };
   return new Promise((resolve, reject) => {
-    // The same characters are typed as other code points on other systems.
+    // Different systems encode the same characters as different code points.
     scrypt(password.normalize("NFKC"), salt, hashBytes, options, (error, hash) => {
       if (error instanceof Error) reject(error);
       else resolve(hash); // Bun passes undefined, not null

@@ -1,4 +1,4 @@
-/** Which right a request lacks: looks at every key and range that its commands or queries name, and at nothing else. */
+/** Finds the permission that a request is missing. Checks only the keys and ranges in its commands or queries. */
 import { unreachable } from "../lib/assert.ts";
 import {
   areOfSingleKeys,
@@ -16,13 +16,16 @@ import {
 } from "../wire/mod.ts";
 import type { Rights } from "./rights.ts";
 
-/** What a user would have to be allowed. */
+/** A missing permission. */
 export type Lack =
   | { readonly kind: "key"; readonly access: "read" | "write"; readonly key: Uint8Array }
   | { readonly kind: "range"; readonly access: "read" | "write"; readonly range: KeyRange }
   | { readonly kind: "root" };
 
-/** The first right that valid commands lack; null: none. A condition reads: its outcome tells of the key. */
+/**
+ * The first missing permission for valid commands, or null. A condition needs read access, because its outcome reveals
+ * the state of the key.
+ */
 export function lackOfCommands(commands: Uint8Array, rights: Rights): Lack | null {
   if (rights.isRoot) return null;
   for (const cursor = new CommandCursor(commands); cursor.next();) {
@@ -57,7 +60,7 @@ function lackOfCommand(cursor: CommandCursor, rights: Rights): Lack | null {
     case "within":
       return lackOfCommand(decodeWithin(cursor.body()).command, rights);
     case "lease":
-      return null; // whose keys are known only where it is carried out
+      return null; // the affected keys are known only at apply time
     case "set":
     case "compact":
     case "level":
@@ -70,7 +73,7 @@ function lackOfCommand(cursor: CommandCursor, rights: Rights): Lack | null {
   }
 }
 
-/** Of both branches, whichever is taken: a transaction is allowed as a whole. */
+/** Checks both branches, because a transaction is authorized as a whole. */
 function lackOfTxn(body: Uint8Array, rights: Rights): Lack | null {
   const txn = decodeTxn(body);
   for (const { key, end } of txn.compare) {
@@ -82,7 +85,7 @@ function lackOfTxn(body: Uint8Array, rights: Rights): Lack | null {
   return lackOfCommands(txn.then, rights) ?? lackOfCommands(txn.else, rights);
 }
 
-/** The first right that valid queries lack; null: none. */
+/** The first missing permission for valid queries, or null. */
 export function lackOfQueries(queries: Uint8Array, rights: Rights): Lack | null {
   if (rights.isRoot) return null;
   for (const cursor = new QueryCursor(queries); cursor.next();) {
@@ -115,7 +118,7 @@ export function lackOfQuery(query: Query, rights: Rights): Lack | null {
   }
 }
 
-/** Whether commands renew or end leases: what that does to which keys is known only where it is carried out. */
+/** Whether commands renew or revoke leases. The affected keys are known only at apply time. */
 export function touchesLeases(commands: Uint8Array): boolean {
   if (areOfSingleKeys(commands)) return false;
   for (const cursor = new CommandCursor(commands); cursor.next();) {

@@ -1,27 +1,27 @@
-/** What a user may do with the keys of one space: the union of what all its roles allow, made for quick answers. */
+/** A user's permissions on the keys of one space: the union of the user's roles, indexed for fast checks. */
 import type { KeyRange, Right } from "../wire/mod.ts";
 
-/** Ranges that neither overlap nor touch, in their order. */
+/** Sorted ranges that neither overlap nor touch. */
 type Ranges = readonly KeyRange[];
 
 const everything: KeyRange = { start: new Uint8Array(0), end: null };
 
 export class Rights {
-  /** Those of the role root. */
+  /** The permissions of the role root. */
   static readonly all = new Rights([{ ...everything, access: "readwrite", space: "" }], true);
 
-  /** Those of a user without a role. */
+  /** The permissions of a user without a role. */
   static readonly none = new Rights([]);
 
   private readonly readable: Ranges;
   private readonly writable: Ranges;
-  /** Whether no key has to be looked at. */
+  /** Whether all keys are readable, so that no key needs a check. */
   readonly mayReadAll: boolean;
   readonly mayWriteAll: boolean;
 
   constructor(
     rights: readonly Right[],
-    /** Whether it may also do what is about no keys. */
+    /** Whether the user may also run operations that do not concern keys. */
     readonly isRoot = false,
   ) {
     this.readable = merged(rights.filter(({ access }) => access !== "write"));
@@ -30,7 +30,7 @@ export class Rights {
     this.mayWriteAll = isWhole(this.writable);
   }
 
-  /** `bytes` hold the key from `start` up to `end`. */
+  /** The key is `bytes` from `start` up to `end`. */
   mayReadKey(bytes: Uint8Array, start = 0, end = bytes.length): boolean {
     return this.mayReadAll || holdsKey(this.readable, bytes, start, end);
   }
@@ -85,7 +85,7 @@ function isEmpty({ start, end }: KeyRange): boolean {
   return end !== null && end.length > 0 && compare(start, end) >= 0;
 }
 
-/** Of `a` with what `bytes` hold from `start` up to `end`, in the order of bytes. */
+/** Compares `a` bytewise with `bytes` from `start` up to `end`. */
 function compare(a: Uint8Array, bytes: Uint8Array, start = 0, end = bytes.length): number {
   const length = Math.min(a.length, end - start);
   for (let i = 0; i < length; i++) {

@@ -1,6 +1,6 @@
 /**
- * The rules of a cluster: its users, its roles, and whether they are enforced. A value that is never changed: each change makes
- * other rules, with the next revision, so that what was decided by some rules is known to be outdated once there are others.
+ * The access policy of a cluster: its users, its roles, and whether authentication is enabled. A policy is immutable.
+ * Each change creates a policy with the next revision, so decisions under an older policy can be recognized.
  */
 import { unreachable } from "../lib/assert.ts";
 import type { ByteReader } from "../lib/byte_reader.ts";
@@ -22,30 +22,33 @@ import {
 } from "../wire/mod.ts";
 import { Rights } from "./rights.ts";
 
-/** The role that may do everything. It exists always, and cannot be changed. */
+/** The role with all permissions. It always exists and cannot be changed. */
 export const rootRole = "root";
 
-/** So many that rules stay small in memory and images. Every node must agree, for they decide which changes take effect. */
+/**
+ * These limits keep the policy small in memory and in snapshots. They must be equal on all nodes, because they decide
+ * which changes take effect.
+ */
 const usersMax = 10_000;
 const rolesMax = 1_000;
 const rightsMax = 1_000;
 
 export interface User {
   readonly name: string;
-  /** The digest of the password; empty: none. */
+  /** The password digest; empty if the user has no password. */
   readonly digest: Uint8Array;
-  /** The revision of the rules that gave the user this password: what was proved before it counts no more. */
+  /** The policy revision that set this password. Credentials verified before that revision are invalid. */
   readonly since: number;
   /** In their order. */
   readonly roles: readonly string[];
 }
 
-/** What each role allows. */
+/** The permissions of each role. */
 type Roles = ReadonlyMap<string, readonly Right[]>;
 
 interface State {
   readonly enabled: boolean;
-  /** Signs tokens; empty before users were enforced for the first time. */
+  /** Signs tokens. Empty until authentication is first enabled. */
   readonly secret: Uint8Array;
   readonly users: ReadonlyMap<string, User>;
   readonly roles: Roles;
@@ -63,12 +66,12 @@ export class Rules implements State {
   readonly secret: Uint8Array;
   readonly users: ReadonlyMap<string, User>;
   readonly roles: Roles;
-  /** What users may do, as far as it was asked for. */
+  /** Caches the permissions of users. */
   private readonly rights = new Map<string, Rights>();
   private checksum: number | undefined;
 
   private constructor(
-    /** Rises by one with each change. */
+    /** Increases by one with each change. */
     readonly revision: number,
     { enabled, secret, users, roles }: State,
   ) {
@@ -78,17 +81,17 @@ export class Rules implements State {
     this.roles = roles;
   }
 
-  /** What entries say that were checked by these rules; 0: nothing is enforced. */
+  /** The revision recorded in log entries that were authorized under this policy; 0 if authentication is disabled. */
   get stamp(): number {
     return this.enabled ? this.revision : 0;
   }
 
-  /** Whether a request that was checked by the rules of this stamp has to be checked again. */
+  /** Whether a request that was authorized under the policy with this stamp must be authorized again. */
   isOutdated(stamp: number): boolean {
     return this.enabled && stamp !== this.revision;
   }
 
-  /** What a user may do with the keys of a space. */
+  /** A user's permissions on the keys of a space. */
   rightsOf({ name, roles }: User, space: string): Rights {
     const key = `${space}/${name}`;
     let rights = this.rights.get(key);
@@ -99,12 +102,12 @@ export class Rules implements State {
     return rights;
   }
 
-  /** What the roles of a user allow it in a space, one by one. */
+  /** The individual permissions that a user's roles grant in a space. */
   allowedTo({ roles }: Pick<User, "roles">, space: string): readonly Right[] {
     return roles.flatMap((role) => this.roles.get(role) ?? []).filter((right) => right.space === space);
   }
 
-  /** The rules after all of `changes`, or why one of them cannot be made: then none is. */
+  /** The policy after all `changes`, or the reason why one change is invalid. Changes apply atomically. */
   after(changes: readonly RulesChange[]): Rules | RulesProblem {
     const revision = this.revision + 1;
     const { enabled, secret, users, roles } = this;
@@ -163,7 +166,7 @@ export class Rules implements State {
     return revision === 0 ? Rules.none : new Rules(revision, { enabled, secret, users, roles });
   }
 
-  /** Everything that decides what is allowed, as numbers for a hash: none as long as there never were rules. */
+  /** The policy as input for a state hash. Empty if the policy was never changed. */
   hashNumbers(): readonly number[] {
     return this.revision === 0 ? [] : [this.revision, (this.checksum ??= crc32(this.encode()))];
   }
@@ -173,7 +176,7 @@ function hasRoot({ users }: State): boolean {
   return users.values().some(({ roles }) => roles.includes(rootRole));
 }
 
-/** The state after one change; or why it cannot be made. `revision` is that of the rules to be. */
+/** The state after one change, or the reason why the change is invalid. `revision` is that of the new policy. */
 function changed(state: State, change: RulesChange, revision: number): State | RulesProblem {
   switch (change.kind) {
     case "enable":
@@ -253,7 +256,10 @@ function changedRole(state: State, change: RoleChange): State | RulesProblem {
   return { ...state, roles: sorted(state.roles, name, [...others, change.right].sort(compareRights)) };
 }
 
-/** A copy of `map` with `value` under `name`, or without it, in the order of the names: the same on every node, whatever came first. */
+/**
+ * A copy of `map` with `name` set to `value` or removed. Sorted by name, so that it is equal on all nodes regardless of
+ * insertion order.
+ */
 function sorted<V>(map: ReadonlyMap<string, V>, name: string, value: V | null): ReadonlyMap<string, V> {
   const copy = new Map(map);
   if (value === null) {

@@ -1,10 +1,10 @@
 /**
- * Tokens: what a node says of a client that has proved who it is, signed with the secret of the cluster, so that every node believes it
- * until it expires. Nodes send them along with the requests that they forward, too.
+ * Tokens: claims about an authenticated client, signed with the cluster's secret, so that every node accepts them until
+ * they expire. Nodes also attach tokens to the requests that they forward.
  *
- *     token    claims and signature, each in base64url, with a dot between them
- *     claims   u8 1: a user, 2: a node, 3: a user for whom a node asks; u53 time of expiry, u53 revision of the rules that gave the password, name,
- *              [u53 idle timeout], which older builds ignore
+ *     token    claims and signature, each in base64url, separated by a dot
+ *     claims   u8 kind (1: user, 2: node, 3: user of a forwarded request), u53 expiry time,
+ *              u53 policy revision that set the password, name, [u53 idle timeout], which older builds ignore
  */
 import { createHmac, timingSafeEqual } from "node:crypto";
 import { ByteReader } from "../lib/byte_reader.ts";
@@ -12,11 +12,11 @@ import { ByteWriter } from "../lib/byte_writer.ts";
 import { CorruptError } from "../lib/errors.ts";
 import { readName, writeName } from "../wire/mod.ts";
 
-/** What a token says. */
+/** The content of a token. */
 export interface Claims {
   readonly kind: "user" | "node" | "forwarded";
   readonly name: string;
-  /** Of {@link User}: a later password makes it void. */
+  /** See {@link User}. A later password change invalidates the token. */
   readonly since: number;
   /** Milliseconds since 1970. */
   readonly expiresAt: number;
@@ -24,7 +24,10 @@ export interface Claims {
   readonly idleMs?: number;
 }
 
-/** What signs: the secret in the rules, for one cluster: another that was restored from its snapshot has the same secret. */
+/**
+ * The signing key: the policy's secret, bound to one cluster, because a cluster restored from a snapshot has the same
+ * secret.
+ */
 export interface Seal {
   readonly secret: Uint8Array;
   readonly clusterId: string;
@@ -44,7 +47,7 @@ export function writeToken(claims: Claims, seal: Seal): string {
   return `${Buffer.from(bytes).toString("base64url")}.${Buffer.from(signatureOf(bytes, seal)).toString("base64url")}`;
 }
 
-/** What `token` says; null where it was not signed with this secret. Whether it has expired is for the caller to see. */
+/** The claims of `token`; null if it was not signed with this secret. The caller must check the expiry. */
 export function readToken(token: string, seal: Seal): Claims | null {
   const [claims = "", signature = ""] = token.split(".");
   const bytes = new Uint8Array(Buffer.from(claims, "base64url"));
