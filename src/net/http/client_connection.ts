@@ -1,29 +1,29 @@
-/** What a server knows of the client at the other end of a connection before it has read a request. */
+/** The properties of a client connection that are known before a request is read. */
 
 export interface ClientConnection {
-  /** Its IP address; empty where the system no longer knows it. */
+  /** The client's IP address; empty if the operating system no longer has it. */
   readonly address: string;
   readonly isEncrypted: boolean;
-  /** What the client has proved to be: null without a certificate, and with one that does not count. */
+  /** The verified client certificate; null if the certificate is missing or invalid. */
   readonly certificate: ClientCertificate | null;
-  /** Why the certificate that the client showed does not count, such as "the certificate of ada expired on …"; else null. */
+  /** Why the presented certificate is invalid, such as "the certificate of ada expired on …"; otherwise null. */
   readonly certificateProblem: string | null;
 }
 
-/** A certificate that an authority of this node has signed, that is in force, and whose key the client has. */
+/** A currently valid certificate, signed by a CA that this node trusts, whose private key the client holds. */
 export interface ClientCertificate {
-  /** The common name of its subject; empty where it has none. */
+  /** The common name of the subject, or an empty string. */
   readonly commonName: string;
   /** The organizations of its subject. */
   readonly organizations: readonly string[];
   /** Its alternative names, each with its kind: `DNS:kv.example.org`, `IP:10.0.0.1`, `email:ada@example.org`, `URI:spiffe://…`. */
   readonly alternativeNames: readonly string[];
   readonly serialNumber: string;
-  /** Whether it may stand for a server, too: nodes have such certificates, users do not. */
+  /** Whether the certificate is also valid for a server. Node certificates are, and user certificates are not. */
   readonly isServer: boolean;
 }
 
-/** A client on a connection without TLS. The system is asked for its address only where that is read. */
+/** A client on a connection without TLS. Its address is looked up lazily. */
 export class PlainClient implements ClientConnection {
   readonly isEncrypted = false;
   readonly certificate = null;

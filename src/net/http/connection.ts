@@ -110,7 +110,7 @@ export class HttpConnection implements StreamReceiver {
     if (!this.isOpen) return;
     if (now - (this.headSince ?? now) > timeouts.headMs)
       this.reject(new BadRequest(408, "the request head did not arrive in time"));
-    // Only a write tells a half-closed client from a departed one, and a quiet stream never writes.
+    // Only a write distinguishes a half-closed client from a disconnected client, and an idle stream never writes.
     if (this.hasPeerEnded && now - (this.output.quietSince ?? now) > timeouts.stallMs) this.destroy();
     this.stream.guard(() => {
       this.switched?.sweep?.(now, timeouts);

@@ -6,7 +6,7 @@ import type { ConnectionLimit, ServerRequest } from "./types.ts";
 
 /** Connections beyond the limit that may be open at once. The oldest is closed to make room for the next. */
 const excessMax = 8;
-/** How long such a connection has to show that it comes from another node. */
+/** How long such a connection has to prove that it comes from another node. */
 const identifyMs = 1000;
 
 const budgets = new WeakMap<ConnectionLimit, ConnectionBudget>();

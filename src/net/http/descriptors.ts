@@ -1,14 +1,14 @@
-/** How many clients a process can serve before it lacks file descriptors for its own files. Asks the system once. */
+/** How many clients a process can serve and still have file descriptors for its own files. Queries the system once. */
 import { execFileSync } from "node:child_process";
 import { readdirSync, readFileSync } from "node:fs";
 import process from "node:process";
 
-/** How many more files and connections this process may open now; infinite where the system does not say. */
+/** How many more files and connections this process may open now; infinite if the limit is unknown. */
 export function spareDescriptors(): number {
   return process.platform === "win32" ? Infinity : descriptorsMax() - openDescriptors();
 }
 
-/** How many files and connections this process may have open; infinite where the system does not say. */
+/** How many files and connections this process may have open; infinite if the limit is unknown. */
 export function descriptorsMax(): number {
   const text = process.platform === "linux" ? limitOfProc() : limitOfShell();
   return /^\d+$/.test(text) ? Number(text) : Infinity;

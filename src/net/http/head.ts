@@ -1,4 +1,4 @@
-/** The head of an HTTP/1 message (RFC 9112): reads that of a request strictly, and writes that of a response. */
+/** The head of an HTTP/1 message (RFC 9112): strictly parses request heads, and writes response heads. */
 
 /** Headers of a request by their names in lowercase. */
 export class RequestHeaders {
@@ -29,15 +29,15 @@ export interface RequestHead {
   /** Path and query as they were sent, beginning with `/`. */
   readonly target: string;
   readonly headers: RequestHeaders;
-  /** Whether the client speaks HTTP/1.0: it knows no chunks. */
+  /** Whether the client uses HTTP/1.0, which has no chunked encoding. */
   readonly isOld: boolean;
   /** Whether another request may follow. */
   readonly keepsAlive: boolean;
-  /** Bytes that follow; `chunked` where they say themselves where they end. */
+  /** The length of the body in bytes, or `chunked` for chunked encoding. */
   readonly body: number | "chunked";
 }
 
-/** A request that cannot be understood; the connection ends with `status`. */
+/** A malformed request. The connection closes after a response with `status`. */
 export class BadRequest extends Error {
   constructor(
     readonly status: number,
@@ -50,7 +50,7 @@ export class BadRequest extends Error {
 const requestLine = /^([!#$%&'*+.^_`|~\w-]+) ([\x21-\xff]+) HTTP\/(\d)\.(\d)$/;
 /** No two parts of this pattern can match the same character, so matching takes linear time. */
 const headerLine = /^([!#$%&'*+.^_`|~\w-]+):([\t\x20-\x7e\x80-\xff]*)$/;
-/** Names of which a second one would let two readers see two different requests. */
+/** Headers that must not repeat, because two parsers could then see different requests. */
 const single = new Set(["host", "content-length", "transfer-encoding", "authorization", "origin"]);
 
 /** Reads a head without its last empty line. Throws {@link BadRequest}. */
@@ -93,7 +93,7 @@ export function tokens(value: string | null): readonly string[] {
     .map((token) => token.trim());
 }
 
-/** A target that names a host stands for that host, whatever `Host` says (RFC 9112 §3.2.2). */
+/** The host in an absolute target overrides the `Host` header (RFC 9112 §3.2.2). */
 function targetOf(method: string, target: string, headers: RequestHeaders): string {
   if (target.startsWith("/")) return target;
   const [, authority, path = ""] = /^https?:\/\/([^/?#]+)(.*)$/i.exec(target) ?? [];
@@ -157,7 +157,7 @@ export function headText(status: number, headers: Readonly<Record<string, string
   return text;
 }
 
-/** What would end a header before its value does. */
+/** Characters that would terminate a header within its value. */
 const lineEnds = /[\r\n\0]/;
 
 let dateSecond = 0;

@@ -8,7 +8,7 @@ export class ServerResponse {
   readonly headers: Readonly<Record<string, string>>;
 
   constructor(
-    /** A stream ends when it does; anything else leaves as a whole. */
+    /** A stream is sent incrementally until it ends. Any other body is sent at once. */
     readonly body: string | Uint8Array | ReadableStream<Uint8Array> | null,
     { status = 200, headers = {} }: Partial<Pick<ServerResponse, "status" | "headers">> = {},
   ) {

@@ -1,4 +1,6 @@
-/** HTTP and WebSocket on one port, on the TCP of either runtime. Knows no route and limits no body. */
+/**
+ * Serves HTTP and WebSocket on one port, over the TCP of either runtime. Routing and body limits are the caller's job.
+ */
 import { contained } from "./failure_boundary.ts";
 import { portError } from "../../lib/listen_errors.ts";
 import { sleep } from "../../lib/sleep.ts";
@@ -44,7 +46,7 @@ export function serveHttp(options: ServeOptions, listenPlain: Listen): HttpServe
   const bound = Promise.resolve(listener.bound).catch((error: unknown) => {
     throw portError(error, options);
   });
-  bound.catch(() => undefined); // told to those who wait for it
+  bound.catch(() => undefined); // callers that await `bound` get the error
   return {
     get port() {
       return listener.port;

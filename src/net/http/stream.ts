@@ -1,12 +1,14 @@
-/** A TCP connection as the HTTP server sees it: what Bun and Deno do differently about one, and no byte of HTTP. */
+/** A TCP connection for the HTTP server. It hides the differences between Bun and Deno, and contains no HTTP logic. */
 import type { ClientConnection } from "./client_connection.ts";
 
 export interface ByteStream {
-  /** Complete once something has come from the client. */
+  /** Complete once data has arrived from the client. */
   readonly client: ClientConnection;
-  /** Sends `bytes` after all that was written before; copies what does not leave at once. Does nothing after the end. */
+  /**
+   * Sends `bytes` in order, and copies any part that cannot be sent at once. Does nothing after the stream has ended.
+   */
   write(bytes: Uint8Array): void;
-  /** What was written and has not left. */
+  /** The bytes that were written but not yet sent. */
   readonly bufferedBytes: number;
   /** Declares how many bytes the protocol holds in its own queues, for the node's output budget. */
   setQueuedBytes?(bytes: number): void;
@@ -22,23 +24,25 @@ export interface ByteStream {
 export interface StreamReceiver {
   /** The receiver owns `bytes`. */
   data(bytes: Uint8Array): void;
-  /** All that was written has left. */
+  /** All output has been sent. */
   drained(): void;
-  /** The peer sends no more; it may still read. */
+  /** The peer has closed its side, but may still read. */
   ended(): void;
-  /** Called once, and nothing after it. */
+  /** Called once, as the last callback. */
   closed(): void;
 }
 
 export interface StreamListener {
   readonly port: number;
-  /** Resolves once the port is bound, and rejects where that fails after the call; left out where it is bound at once. */
+  /**
+   * Resolves once the port is bound, and rejects if binding fails asynchronously. Omitted if binding is synchronous.
+   */
   readonly bound?: Promise<void>;
-  /** Takes no more connections; those that are open stay. */
+  /** Stops accepting connections. Open connections stay open. */
   close(): void;
 }
 
-/** Listens. Throws as the runtime does. */
+/** Starts listening. Throws the runtime's error. */
 export type Listen = (
   address: { readonly hostname: string; readonly port: number },
   accept: (stream: ByteStream) => StreamReceiver,

@@ -14,7 +14,7 @@ export class SupervisedStream implements ByteStream, StreamReceiver {
   private writtenBytes = 0;
   private queuedBytes = 0;
   private chargedBytes = 0;
-  /** How much had left at the last sweep, and when a sweep last saw progress. */
+  /** The bytes sent as of the last sweep, and the time at which a sweep last saw progress. */
   private sweptBytes = 0;
   private progressAt = performance.now();
   /** Charged separately, so that sending does not count as progress in reading. */

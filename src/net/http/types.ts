@@ -1,4 +1,4 @@
-/** What a server of HTTP and WebSocket is given, what it hands to its routes, and what it gives back. */
+/** The options, requests and responses of the HTTP and WebSocket server. */
 
 import type { ClientConnection } from "./client_connection.ts";
 import type { ServerResponse } from "./response.ts";
@@ -8,7 +8,7 @@ import type { ByteStream, Listen, StreamReceiver } from "./stream.ts";
 
 export interface ServeOptions {
   readonly hostname: string;
-  /** 0 lets the system choose; {@link HttpServer.port} tells. */
+  /** 0 lets the system choose a port; see {@link HttpServer.port}. */
   readonly port: number;
   /**
    * Handles a request. The handler limits the body that it reads. An exception is reported as an internal error and
@@ -21,28 +21,28 @@ export interface ServeOptions {
   readonly timeouts?: ConnectionTimeouts;
   /** Servers that are given the same object share one budget of connections. Default: no limit. */
   readonly connectionLimit?: ConnectionLimit;
-  /** What takes the connections, such as `listenWithTls`; without it the TCP of the runtime. */
+  /** The listener that accepts connections, such as `listenWithTls`. Default: the runtime's TCP listener. */
   readonly listen?: Listen | undefined;
 }
 
-/** A request as the server took it in. What a web `Request` would change or refuse is as the client sent it. */
+/** A received request. Parts that a web `Request` would normalize or reject stay as the client sent them. */
 export interface ServerRequest {
   readonly method: string;
-  /** Absolute, its path and query as they were sent; its host means nothing. */
+  /** An absolute URL with the path and query as they were sent. Its host is meaningless. */
   readonly url: string;
-  /** Asked by names in small letters. */
+  /** Names must be in lower case. */
   readonly headers: { get(name: string): string | null; has(name: string): boolean };
-  /** Null where there is none. May be read once; a client that sends faster is held back. */
+  /** Null if there is no body. Can be read once, and applies backpressure to the client. */
   readonly body: AsyncIterable<Uint8Array> | null;
   readonly client: ClientConnection;
 }
 
 export interface ConnectionLimit {
-  /** Asked when a client connects. */
+  /** Called whenever a client connects. */
   connectionsMax(): number;
   /** How long a connection may wait for its first request before another client can take its place. Milliseconds. */
   readonly idleMsMin: number;
-  /** The answer to a client beyond the limit. */
+  /** The response to a client beyond the limit. */
   refuse(): ServerResponse;
   /** Called when an idle connection was closed to make room for another. */
   closedIdle(): void;
@@ -65,22 +65,22 @@ export interface SwitchedProtocol extends StreamReceiver {
 }
 
 /**
- * Makes the connection of the request a WebSocket, with `headers` in the answer, and returns what `fetch` must return;
- * null if the request is no WebSocket handshake.
+ * Upgrades the request's connection to a WebSocket, and adds `headers` to the response. Returns the response that
+ * `fetch` must return, or null if the request is not a WebSocket handshake.
  */
 export type Upgrade = (headers: Readonly<Record<string, string>>) => ServerResponse | null;
 
 export interface WebSocketHandler {
   /** The largest message accepted, in bytes; a connection that sends a larger one, or text, is closed (1009, 1003). */
   readonly messageBytesMax: number;
-  /** A connection was made, by a handshake that `fetch` let pass: returns the receiver of its messages. */
+  /** Called after `fetch` has accepted a handshake. Returns the receiver of the connection's messages. */
   open(socket: ServerWebSocket, handshake: ServerRequest): WebSocketReceiver;
 }
 
 export interface WebSocketReceiver {
   /** The receiver owns `data`. */
   message(data: Uint8Array): void;
-  /** All output has left. */
+  /** All output has been sent. */
   drained?(): void;
   /** Called once; no message follows. */
   close(): void;
@@ -90,7 +90,7 @@ export interface WebSocketReceiver {
 export interface ServerWebSocket {
   /** Copies `data`; does nothing once the connection is closed. */
   send(data: Uint8Array<ArrayBuffer>): void;
-  /** Bytes handed to `send` that the peer has not taken yet. */
+  /** Bytes passed to `send` that the peer has not read yet. */
   readonly bufferedBytes: number;
   /** Stops the delivery of messages until every `owner` has resumed it. A backlog of output also stops delivery. */
   pause(owner: object): void;
@@ -99,12 +99,14 @@ export interface ServerWebSocket {
 }
 
 export interface HttpServer {
-  /** 0 until it is bound, where {@link ServeOptions.port} was. */
+  /** If {@link ServeOptions.port} was 0, this is 0 until the port is bound. */
   readonly port: number;
-  /** Resolves once the port is bound. Rejects as `serve` throws, where only the system's later answer tells. */
+  /**
+   * Resolves once the port is bound. If binding fails asynchronously, rejects with the error that `serve` would throw.
+   */
   readonly bound: Promise<void>;
   /** How many clients are connected. */
   readonly connections: number;
-  /** Stops listening, gives answers that are being sent a moment to finish, and closes every connection. May be called again. */
+  /** Stops listening, gives responses in flight a short grace period, and closes every connection. Idempotent. */
   stop(): Promise<void>;
 }

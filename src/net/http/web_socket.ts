@@ -1,4 +1,4 @@
-/** The server's side of a WebSocket (RFC 6455) on a connection whose handshake is done: binary messages, both ways. */
+/** The server side of a WebSocket (RFC 6455) after the handshake. Sends and receives binary messages. */
 import { isUtf8 } from "node:buffer";
 import process from "node:process";
 import { ByteWriter } from "../../lib/byte_writer.ts";
@@ -29,7 +29,8 @@ export function handshakeResponse(
   const common = { ...extra, upgrade: "websocket" };
   if (headers.get("sec-websocket-version") !== "13")
     return new ServerResponse(null, { status: 426, headers: { ...common, "sec-websocket-version": "13" } });
-  const { createHash } = process.getBuiltinModule("node:crypto"); // commands load this file, and take no connections
+  // Loaded lazily, because CLI commands import this file but accept no connections.
+  const { createHash } = process.getBuiltinModule("node:crypto");
   const accept = createHash("sha1").update(`${key}258EAFA5-E914-47DA-95CA-C5AB0DC85B11`).digest("base64");
   return new ServerResponse(null, {
     status: 101,
@@ -37,7 +38,7 @@ export function handshakeResponse(
   });
 }
 
-/** What is known of the frame whose content comes in. */
+/** The frame whose payload is being received. */
 interface Frame {
   readonly opcode: number;
   readonly isLast: boolean;
@@ -240,7 +241,7 @@ function closeCodeFor(payload: Uint8Array): number {
   return isUtf8(payload.subarray(2)) ? code : 1007;
 }
 
-/** The header of a whole frame, which a server does not mask. */
+/** Writes the header of an unfragmented frame. A server does not mask frames. */
 function writeFrameHeader(writer: ByteWriter, opcode: number, length: number): void {
   writer.u8(0x80 | opcode);
   if (length < 126) writer.u8(length);
@@ -257,7 +258,7 @@ function writeFrameHeader(writer: ByteWriter, opcode: number, length: number): v
 const maskBytes = new Uint8Array(4);
 const maskWord = new Uint32Array(maskBytes.buffer);
 
-/** Takes the mask off in place, four bytes at a time. */
+/** Unmasks in place, four bytes at a time. */
 function unmask(bytes: Uint8Array, mask: Uint8Array): void {
   const { length, byteOffset } = bytes;
   let at = 0;

@@ -1,8 +1,8 @@
-/** The frames around an answer of one message, which are the same in each but for the number of its stream. */
+/** The frames around a single-message response. They differ between responses only in the stream id. */
 import { ByteWriter } from "../../lib/byte_writer.ts";
 import { frameFlags, frameHeaderBytes, frameTypes, writeFrameHeader } from "./frames.ts";
 
-/** Where the number of the stream stands in the header of a frame. */
+/** The offset of the stream id in a frame header. */
 const streamOffset = 5;
 
 export class AnswerFrames {
@@ -10,7 +10,7 @@ export class AnswerFrames {
   private readonly start: Uint8Array;
   private readonly end: Uint8Array;
 
-  /** Both blocks fit a frame. */
+  /** Each header block must fit into one frame. */
   constructor(
     readonly headers: Uint8Array,
     readonly trailers: Uint8Array,
@@ -32,7 +32,7 @@ export class AnswerFrames {
     this.end = end.take();
   }
 
-  /** Appends the whole answer. `body` fits a frame. */
+  /** Appends the whole response. `body` must fit into one frame. */
   write(output: ByteWriter, stream: number, body: Uint8Array): void {
     const start = output.length;
     output.bytes(this.start);

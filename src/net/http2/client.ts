@@ -1,4 +1,4 @@
-/** A client of gRPC on one connection: for imports from other servers, and for tests of ours. */
+/** A gRPC client on one connection, for imports from other servers and for tests. */
 import { connect as connectPlain, isIP, type Socket } from "node:net";
 import { connect as connectTls, type ConnectionOptions } from "node:tls";
 import { ByteWriter } from "../../lib/byte_writer.ts";
@@ -24,13 +24,13 @@ import { grpcCodes } from "./status.ts";
 export interface GrpcClientOptions {
   readonly host: string;
   readonly port: number;
-  /** For a server that speaks TLS. */
+  /** The options for a server that uses TLS. */
   readonly tls?: ConnectionOptions;
   /** Headers of every call. */
   readonly metadata?: Readonly<Record<string, string>>;
 }
 
-/** How a call ended that did not end well. */
+/** The status of a failed call. */
 export class GrpcError extends Error {
   override readonly name = "GrpcError";
   constructor(
@@ -41,24 +41,24 @@ export class GrpcError extends Error {
   }
 }
 
-/** Told what a call brings. */
+/** Receives the messages and the status of a call. */
 export interface CallListener {
   /** The listener owns the message. */
   message(bytes: Uint8Array): void;
-  /** Called once, with null where the call ended well. */
+  /** Called once, with null if the call succeeded. */
   ended(error: GrpcError | null): void;
 }
 
 export interface OpenCall {
   send(message: Uint8Array): void;
-  /** Nothing more is sent; answers still come. */
+  /** Ends the request stream. Responses can still arrive. */
   end(): void;
   cancel(): void;
 }
 
-/** What the server may send before it is read. Bytes. */
+/** The receive window. Bytes. */
 const windowBytes = 8 * 1024 * 1024;
-/** How long a connection may be silent before the system asks whether the other side is there. Milliseconds. */
+/** How long a connection may be idle before TCP keep-alive probes start. Milliseconds. */
 const keepAliveMs = 10_000;
 const headerListBytes = 1024 * 1024;
 const messageBytesMax = 0x7fff_ffff;
@@ -66,10 +66,10 @@ const messageBytesMax = 0x7fff_ffff;
 interface Call {
   readonly listener: CallListener;
   readonly reader: MessageReader;
-  /** What the server takes on this call. Bytes. */
+  /** The send window of this call. Bytes. */
   windowBytes: number;
   receivedBytes: number;
-  /** What waits for room; null: the end. */
+  /** Data that waits for the send window. Null marks the end of the stream. */
   readonly queue: (Uint8Array | null)[];
 }
 
@@ -89,7 +89,7 @@ export class GrpcClient {
     private readonly socket: Socket,
     private readonly options: GrpcClientOptions,
   ) {
-    socket.setKeepAlive(true, keepAliveMs); // a call that only listens would not notice that its server is gone
+    socket.setKeepAlive(true, keepAliveMs); // a call that only receives would not notice a dead server
     socket.on("data", (bytes: Uint8Array) => this.take(bytes));
     socket.on("error", (error) => this.fail(error.message));
     socket.on("close", () => this.fail("the connection was closed"));
@@ -103,7 +103,7 @@ export class GrpcClient {
     this.grant(0, windowBytes - windowBytesDefault);
   }
 
-  /** Rejects with a {@link GrpcError} where no connection comes about. */
+  /** Rejects with a {@link GrpcError} if the connection fails. */
   static connect(options: GrpcClientOptions): Promise<GrpcClient> {
     const { host, port, tls } = options;
     return new Promise((resolve, reject) => {
@@ -123,7 +123,7 @@ export class GrpcClient {
     });
   }
 
-  /** Sends one message and returns the only answer. Rejects with a {@link GrpcError}. */
+  /** Sends one message and returns the single response. Rejects with a {@link GrpcError}. */
   call(path: string, message: Uint8Array): Promise<Uint8Array> {
     return new Promise((resolve, reject) => {
       let answer: Uint8Array | null = null;
@@ -186,7 +186,7 @@ export class GrpcClient {
     }).map(([name, value]) => ({ name, value }));
   }
 
-  /** Sends what the server has room for. */
+  /** Sends as much queued data as flow control allows. */
   private pump(id: number, call: Call): void {
     const { queue } = call;
     for (let first = queue[0]; first !== undefined && this.calls.has(id); first = queue[0]) {

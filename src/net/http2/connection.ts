@@ -29,17 +29,19 @@ import { Http2Stream, type StreamPort } from "./stream.ts";
 import type { Http2Handler } from "./types.ts";
 
 export interface Http2Limits {
-  /** Requests that a connection may have at a time, those included that were cancelled and still run. */
+  /** The limit on concurrent requests of a connection, including cancelled requests that still run. */
   readonly streamsMax: number;
-  /** What a client may send on one stream before it is read. At least a message. Bytes. */
+  /** The receive window of one stream. It must fit at least one message. Bytes. */
   readonly streamWindowBytes: number;
-  /** The same on all streams of a connection together. Bytes. */
+  /** The receive window of the whole connection. Bytes. */
   readonly connectionWindowBytes: number;
-  /** The headers of a request. Bytes. */
+  /** The size limit for the headers of a request. Bytes. */
   readonly headerBytesMax: number;
-  /** What may wait for the network before no more data is added. Bytes. */
+  /** No more data is added while this much output is unsent. Bytes. */
   readonly unsentBytesMax: number;
-  /** What may wait of answers to the connection itself, such as those to pings, before the client is cut off. Bytes. */
+  /**
+   * The client is disconnected if unsent output exceeds this size after a control frame, such as a ping reply. Bytes.
+   */
   readonly controlBytesMax: number;
 }
 
@@ -128,7 +130,7 @@ export class Http2Connection implements SwitchedProtocol, StreamPort {
     this.pumpAll();
   }
 
-  /** A client of HTTP/2 that closes its side has gone: none reads on after that. */
+  /** A half-close counts as a disconnect, because no HTTP/2 client reads after closing its side. */
   ended(): void {
     this.flush();
     this.socket.end();
@@ -143,7 +145,7 @@ export class Http2Connection implements SwitchedProtocol, StreamPort {
     this.waiting.clear();
   }
 
-  /** Takes no more requests, and ends once all are answered. */
+  /** Stops accepting requests, and closes once all requests in flight are complete. */
   leave(): void {
     if (this.state !== "open") return;
     this.state = "leaving";
@@ -244,7 +246,7 @@ export class Http2Connection implements SwitchedProtocol, StreamPort {
     this.socket.end();
   }
 
-  /** Answers the preface of the client with our settings. Returns whether it was all there. */
+  /** Responds to the client preface with our settings. Returns whether the preface was complete. */
   private greet(): boolean {
     const isPreface = this.frames.expect(preface);
     if (isPreface === null) return false;
@@ -435,6 +437,7 @@ export class Http2Connection implements SwitchedProtocol, StreamPort {
     writeFrameHeader(this.output, { type, flags, stream, length: payload.length });
     this.output.bytes(payload);
     this.written();
-    if (this.socket.bufferedBytes > this.limits.controlBytesMax) this.socket.destroy(); // it asks, and never reads
+    // The client sends but never reads.
+    if (this.socket.bufferedBytes > this.limits.controlBytesMax) this.socket.destroy();
   }
 }

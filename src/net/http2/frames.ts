@@ -1,4 +1,4 @@
-/** The frames of HTTP/2 (RFC 9113, section 4): their numbers, and how they are cut out of what a connection brings. */
+/** HTTP/2 frames (RFC 9113, section 4): their constants, and how a byte stream is split into frames. */
 import type { ByteWriter } from "../../lib/byte_writer.ts";
 import { InputBuffer } from "../http/input_buffer.ts";
 
@@ -39,14 +39,14 @@ export const settingIds = {
   headerListBytes: 6,
 } as const;
 
-/** What a client says first. */
+/** The client connection preface. */
 export const preface = "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
 
 export const frameHeaderBytes = 9;
-/** The longest frame that a peer may send unless it was told otherwise, and the longest that we take. Bytes. */
+/** The default maximum frame size, which is also the largest frame that we accept. Bytes. */
 export const frameBytesMax = 16_384;
 export const windowBytesMax = 0x7fff_ffff;
-/** The windows of a connection, and of a stream, before anything was said about them. Bytes. */
+/** The initial flow-control window of a connection and of a stream. Bytes. */
 export const windowBytesDefault = 65_535;
 
 export interface Frame {
@@ -57,7 +57,7 @@ export interface Frame {
   readonly payload: Uint8Array;
 }
 
-/** A rule of the protocol that the peer broke; the connection ends with it. */
+/** A protocol violation by the peer, which closes the connection. */
 export class Http2Error extends Error {
   override readonly name = "Http2Error";
   constructor(

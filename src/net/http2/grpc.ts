@@ -1,4 +1,7 @@
-/** gRPC on HTTP/2: finds the method of a request, cuts messages out of bodies, and ends each answer with a status. */
+/**
+ * gRPC over HTTP/2: dispatches a request to its method, splits bodies into messages, and ends each response with a
+ * status.
+ */
 import type { ClientConnection } from "../http/client_connection.ts";
 import { ByteWriter } from "../../lib/byte_writer.ts";
 import { encodeHeaders } from "./hpack_encoder.ts";
@@ -10,25 +13,25 @@ import type { HeaderField } from "./static_table.ts";
 import { grpcCodes, type GrpcStatus } from "./status.ts";
 import type { AnswerStream, Http2Handler, RequestReceiver } from "./types.ts";
 
-/** Appends one message to what it is given. */
+/** Appends one message to the writer. */
 export type WriteMessage = (writer: ByteWriter) => void;
 
-/** What a call says before its messages. */
+/** The client and metadata of a call. */
 export interface CallHead {
-  /** The value of a header, by its name in small letters; null without it. */
+  /** The value of a header, by its lowercase name; null if it is absent. */
   metadata(name: string): string | null;
   readonly client: ClientConnection;
 }
 
-/** One call, as its method answers it. */
+/** One call, as seen by its handler. */
 export interface GrpcCall extends CallHead {
-  /** What was sent and not taken by the client. Bytes. */
+  /** The output that the client has not read yet. Bytes. */
   readonly unreadBytes: number;
   /** Sends one of several messages. */
   send(write: WriteMessage): void;
   /** Sends the only message, and ends the call. */
   respond(write: WriteMessage): void;
-  /** Ends the call; without a status: well. */
+  /** Ends the call. The default status is OK. */
   end(status?: GrpcStatus): void;
 }
 
@@ -40,30 +43,33 @@ export interface UnaryGrpcCall extends GrpcCall {
 export interface GrpcReceiver {
   /** A message, which the receiver owns. */
   message(bytes: Uint8Array): void;
-  /** The client sends no more of them. */
+  /** The client has ended its request stream. */
   ended(): void;
-  /** The client has taken enough of what was sent that more can follow. */
+  /** The client has read enough output for more to be sent. */
   drained?(): void;
-  /** The client has given up, or is gone: nothing follows, and no end is expected. */
+  /** The client has cancelled or disconnected. No callback follows, and the call need not be ended. */
   cancelled(): void;
 }
 
 export type GrpcMethod =
-  /** Takes one message and answers with {@link GrpcCall.respond} or {@link GrpcCall.end}. May return how to give up, after which no answer is expected. */
+  /**
+   * Receives one message and responds with {@link GrpcCall.respond} or {@link GrpcCall.end}. May return a cancel
+   * function, after whose call no response is expected.
+   */
   | { readonly kind: "unary"; readonly call: (message: Uint8Array, call: UnaryGrpcCall) => (() => void) | undefined }
-  /** Takes and sends any number of messages. */
+  /** Receives and sends any number of messages. */
   | { readonly kind: "stream"; readonly open: (call: GrpcCall) => GrpcReceiver };
 
 export interface GrpcOptions {
   /** By path: `/package.Service/Method`. */
   readonly methods: ReadonlyMap<string, GrpcMethod>;
-  /** The longest message that is taken. Bytes. */
+  /** The largest accepted message. Bytes. */
   readonly messageBytesMax: number;
-  /** What messages that are coming in may take together. Bytes. */
+  /** The memory limit for all incomplete incoming messages. Bytes. */
   readonly receivingBytesMax: number;
   /**
-   * Looks at the headers before anything else; returns why the call is refused. On a connection without TLS what was admitted once is
-   * not looked at again.
+   * Checks the headers first, and returns the status with which to reject the call. On a connection without TLS,
+   * headers that were admitted once are not checked again.
    */
   readonly admit: (call: CallHead) => GrpcStatus | null;
   /** Whether a small request to `path` can have a large response, and should wait while the client has a backlog. */
@@ -77,16 +83,16 @@ const beginning = encodeHeaders([{ name: ":status", value: "200" }, contentType]
 const goodEnd = encodeHeaders([{ name: "grpc-status", value: "0" }]);
 const goodAnswer = new AnswerFrames(beginning, goodEnd);
 const notGrpc = encodeHeaders([{ name: ":status", value: "415" }]);
-/** Answers from here on are not copied once more. Bytes. */
+/** Responses of at least this size are not copied again. Bytes. */
 const largeBytes = 16 * 1024;
 const prefixBytes = 5;
 
-/** Where messages are written; one for all, since each is copied or handed over before the next one begins. */
+/** The buffer for encoding messages. It is shared, because each message is copied or handed over before the next. */
 let scratch = new ByteWriter(16 * 1024);
 
 export class GrpcHandler implements Http2Handler {
   private readonly budget: Budget;
-  /** The methods of calls that were admitted, by their headers: a connection gives the same list to calls that say the same. */
+  /** Caches the methods of admitted calls by header list. A connection reuses the list for calls with equal headers. */
   private readonly admitted = new WeakMap<readonly HeaderField[], GrpcMethod>();
 
   private readonly paced = new Set<GrpcMethod>();
@@ -96,7 +102,7 @@ export class GrpcHandler implements Http2Handler {
     this.budget = { bytesLeft: options.receivingBytesMax };
   }
 
-  /** What messages that are coming in may still take. Bytes. */
+  /** The remaining budget for incomplete incoming messages. Bytes. */
   get receivingBytesLeft(): number {
     return this.budget.bytesLeft;
   }
@@ -122,7 +128,7 @@ export class GrpcHandler implements Http2Handler {
     return new CallReceiver(call, method.open(call), new MessageReader(messageBytesMax, this.budget));
   }
 
-  /** The method that a call asks for; null where it has ended already. */
+  /** The requested method; null if the call was rejected and has ended. */
   private find(stream: AnswerStream, headers: readonly HeaderField[]): GrpcMethod | null {
     const call = new Call(stream, headers);
     const path = call.metadata(":path") ?? "";
@@ -177,7 +183,7 @@ class Call implements GrpcCall {
     return this.isOver;
   }
 
-  /** Nobody waits for an answer any more. */
+  /** The client no longer waits for a response. */
   abandon(): void {
     this.isOver = true;
   }
@@ -231,7 +237,7 @@ class Call implements GrpcCall {
     }
   }
 
-  /** Sends the headers of the answer: clients may wait for them before the first message. */
+  /** Sends the response headers, because clients may wait for them before the first message. */
   begin(): void {
     if (this.hasBegun) return;
     this.hasBegun = true;
@@ -239,7 +245,7 @@ class Call implements GrpcCall {
   }
 }
 
-/** The message with its length before it, in {@link scratch}. */
+/** Encodes the message with its length prefix into {@link scratch}. */
 function framed(write: WriteMessage): Uint8Array {
   scratch.reset();
   scratch.u8(0); // not compressed
@@ -249,7 +255,10 @@ function framed(write: WriteMessage): Uint8Array {
   return scratch.peek();
 }
 
-/** What is in {@link scratch}, which is exchanged for a small one: a large answer must not keep its room. */
+/**
+ * Takes the content of {@link scratch} and replaces the buffer with a small one, so that a large response does not pin
+ * memory.
+ */
 function takeScratch(): Uint8Array {
   if (scratch.length < largeBytes) return scratch.copied();
   const taken = scratch.peek();
@@ -257,7 +266,7 @@ function takeScratch(): Uint8Array {
   return taken;
 }
 
-/** A text as trailers carry it. */
+/** Escapes a status message for the trailers. */
 function escaped(message: string): string {
   const bytes = Buffer.from(message);
   return Array.from(bytes, (byte) =>
@@ -312,14 +321,14 @@ interface UnaryOptions {
   readonly isPaced: boolean;
 }
 
-/** A call with one message each way, which mostly comes in one piece. */
+/** A unary call. Its request usually arrives in one chunk. */
 class UnaryCall extends Call implements RequestReceiver, UnaryGrpcCall {
   private sender: SliceSender | null = null;
   private isCancelled = false;
-  /** Null while nothing has come, and where it came in one piece. */
+  /** Null before any data arrives, and if the message arrived in one chunk. */
   private reader: MessageReader | null = null;
   private hasStarted = false;
-  /** What the message takes from the budget while the call waits for the pacer. */
+  /** The bytes charged to the budget while the call waits for the pacer. */
   private waitingBytes = 0;
   private giveUp: (() => void) | undefined = undefined;
 
@@ -361,7 +370,7 @@ class UnaryCall extends Call implements RequestReceiver, UnaryGrpcCall {
     this.waitingBytes = 0;
   }
 
-  /** A call that cannot be given up ends by itself. */
+  /** A call that cannot be cancelled runs to completion. */
   cancelled(): boolean {
     this.isCancelled = true;
     this.giveUp?.();

@@ -1,41 +1,43 @@
-/** Reads the header blocks of one connection (HPACK, RFC 7541): each changes the table that the next one refers to. */
+/**
+ * Decodes the header blocks of one connection (HPACK, RFC 7541). Each block can change the dynamic table for the next.
+ */
 import { CorruptError } from "../../lib/errors.ts";
 import { huffmanLength, huffmanText } from "./huffman.ts";
 import { type HeaderField, staticTable } from "./static_table.ts";
 
-/** What an entry counts for besides its texts. Bytes. */
+/** The size of a table entry in addition to its name and value. Bytes. */
 const entryOverhead = 32;
-/** So many lists of fields are remembered, to be handed out again. */
+/** How many decoded field lists are cached for reuse. */
 const knownListsMax = 8;
-/** Numbers beyond it stand for nothing that a block could mean. */
+/** The largest integer that can be meaningful in a header block. */
 const numberMax = 0x0fff_ffff;
 
-/** A field of the table that a connection has built up. */
+/** An entry of the dynamic table. */
 interface Entry extends HeaderField {
-  /** What it counts for. */
+  /** The size of the entry in the dynamic table. */
   readonly bytes: number;
 }
 
 const staticEntries: readonly Entry[] = staticTable.map((field) => ({ ...field, bytes: sizeOf(field) }));
 
 export interface HpackLimits {
-  /** The size of the table that the peer was told it may use. Bytes. */
+  /** The dynamic table size that was advertised to the peer. Bytes. */
   readonly tableBytes: number;
-  /** What the fields of one block may take. Bytes. */
+  /** The size limit for the fields of one block. Bytes. */
   readonly listBytesMax: number;
-  /** A field that nobody reads, which is left out: of gRPC the time that a client waits, which is another in each call. */
+  /** An unused field that is dropped. For gRPC this is the timeout, which differs in each call. */
   readonly unread?: string;
 }
 
 export class HpackDecoder {
-  /** The newest last. Those before `first` are gone. */
+  /** Ordered from oldest to newest. Entries before `first` have been evicted. */
   private entries: Entry[] = [];
   private first = 0;
   private tableBytes = 0;
   private tableBytesMax: number;
   private block: Uint8Array = new Uint8Array(0);
   private at = 0;
-  /** Lists that were handed out, and which of them is replaced next. */
+  /** The cached field lists, and the next slot to replace. */
   private readonly known: (readonly HeaderField[])[] = [];
   private nextKnown = 0;
 
@@ -44,8 +46,8 @@ export class HpackDecoder {
   }
 
   /**
-   * The fields of a whole block, in their order. Blocks that say the same are mostly given as the same list, by which a caller can
-   * recognise them. Throws {@link CorruptError}, after which no further block can be read.
+   * Decodes the fields of a complete block, in order. Equal blocks usually return the same array, so callers can cache
+   * by identity. Throws {@link CorruptError}, after which no further block can be decoded.
    */
   decode(block: Uint8Array): readonly HeaderField[] {
     const { listBytesMax, unread } = this.limits;
@@ -63,7 +65,7 @@ export class HpackDecoder {
     return this.knownList(fields) ?? this.remembered(fields);
   }
 
-  /** The same fields as they were handed out before. Those of the table are the same objects, and others are rare. */
+  /** Returns the cached list with the same fields. Fields from the table are identical objects, and others are rare. */
   private knownList(fields: readonly HeaderField[]): readonly HeaderField[] | null {
     const { length } = fields;
     for (const list of this.known) {
@@ -80,7 +82,7 @@ export class HpackDecoder {
     return fields;
   }
 
-  /** The next field; null after a change of the table's size, which may only begin a block. */
+  /** The next field; null after a table size update, which is allowed only at the start of a block. */
   private next(isFirst: boolean): Entry | null {
     const byte = this.block[this.at] ?? 0;
     if (byte >= 0x80) return this.entry(this.number(7));
@@ -147,7 +149,7 @@ export class HpackDecoder {
     return Buffer.from(block.buffer, block.byteOffset + start, this.at - start).toString("latin1");
   }
 
-  /** Passes over a text; returns how long it is. */
+  /** Skips a string literal and returns its length. */
   private textLength(): number {
     const { block } = this;
     const isCoded = (block[this.at] ?? 0) >= 0x80;
@@ -155,7 +157,7 @@ export class HpackDecoder {
     return isCoded ? huffmanLength(block, start, this.at) : this.at - start;
   }
 
-  /** Passes over a text; returns where it begins. */
+  /** Skips a string literal and returns its offset. */
   private passText(): number {
     const length = this.number(7);
     const start = this.at;

@@ -1,12 +1,14 @@
-/** Writes header blocks that refer to the static table alone: they need no state, so the same answer is always the same bytes. */
+/**
+ * Encodes header blocks with only the static table. Encoding is stateless, so equal headers always give equal bytes.
+ */
 import { ByteWriter } from "../../lib/byte_writer.ts";
 import { type HeaderField, staticTable } from "./static_table.ts";
 
-/** The number of a field, and of a name, that everyone knows. */
+/** The static table indexes of fields and of names. */
 const numberOfField = new Map(staticTable.map(({ name, value }, place) => [`${name}\n${value}`, place + 1]));
 const numberOfName = new Map(staticTable.map(({ name }, place) => [name, place + 1] as const).reverse());
 
-/** Texts in Latin-1, names in small letters. */
+/** Strings are Latin-1, and names are lowercase. */
 export function encodeHeaders(fields: readonly HeaderField[]): Uint8Array<ArrayBuffer> {
   const writer = new ByteWriter(128);
   for (const { name, value } of fields) {

@@ -1,9 +1,9 @@
-/** The Huffman code of HPACK (RFC 7541, appendix B), for what clients send. Answers are written without it. */
+/** Decodes the Huffman code of HPACK (RFC 7541, appendix B). Responses do not use Huffman coding. */
 import { CorruptError } from "../../lib/errors.ts";
 
 /**
- * The length of each symbol's code in bits; the last symbol is the end of a text. The codes follow from that: those of one length count up
- * in the order of their symbols.
+ * The code length of each symbol in bits. The last symbol is EOS. The code is canonical: codes of equal length are
+ * consecutive, in symbol order.
  */
 const codeLengths = `
   13 23 28 28 28 28 28 28 28 24 30 28 28 30 28 28 28 28 28 28 28 28 30 28 28 28 28 28 28 28 28 28
@@ -20,15 +20,15 @@ const codeLengths = `
   .map(Number);
 const endOfText = 256;
 
-/** An inner place of the tree of codes: where each bit leads, be it to another place or, as -1 - symbol, to the end of a code. */
+/** An inner node of the code tree. Each bit leads to another node, or to a symbol, which is stored as -1 - symbol. */
 type Place = [zero: number | null, one: number | null];
 
 /**
- * For each place and each four bits that follow: the next place, and in the bits above it 1 + the symbol that was completed. No code is
- * shorter than five bits, so four complete one at most.
+ * For each node and each following nibble: the next node and, in the higher bits, 1 + the completed symbol. No code is
+ * shorter than five bits, so a nibble completes at most one symbol.
  */
 const steps = new Int32Array(256 * 16);
-/** Whether a text may end at a place: after nothing but up to seven ones, which fill the last byte. */
+/** Whether a string may end at a node: only after at most seven 1 bits, which pad the last byte. */
 const isEnd = new Uint8Array(256);
 const failed = -1;
 

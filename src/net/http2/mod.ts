@@ -1,9 +1,8 @@
 /**
- * A server of HTTP/2 and gRPC on the TCP of either runtime. It knows no service.
- *
- * `connection` reads frames, `stream` sends one response under flow control, and `response_pacer` delays reads for a
- * slow client. `header_blocks`, `hpack_*` and `huffman` handle headers. `grpc` dispatches calls to methods,
- * `plain_request` serves all other requests, and `client` is a gRPC client.
+ * An HTTP/2 and gRPC server over the TCP of either runtime, independent of any service. `connection` reads frames,
+ * `stream` sends one response under flow control, and `response_pacer` delays reads for a slow client. `header_blocks`,
+ * `hpack_*` and `huffman` handle headers. `grpc` dispatches calls to methods, `plain_request` serves all other
+ * requests, and `client` is a gRPC client.
  */
 export { type CallListener, GrpcClient, type GrpcClientOptions, GrpcError, type OpenCall } from "./client.ts";
 export type { Http2Limits } from "./connection.ts";

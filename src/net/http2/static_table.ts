@@ -1,4 +1,4 @@
-/** The header fields that both sides of HPACK know from the start (RFC 7541, appendix A). The first has number 1. */
+/** The static table of HPACK (RFC 7541, appendix A). Indexes start at 1. */
 
 export interface HeaderField {
   readonly name: string;

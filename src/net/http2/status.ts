@@ -1,4 +1,4 @@
-/** How calls of gRPC end. */
+/** The status of a gRPC call. */
 
 /** The codes of gRPC that are used here. */
 export const grpcCodes = {

@@ -1,39 +1,42 @@
-/** What the HTTP/2 server is given, and what it hands to those that answer requests. */
+/** The interfaces between the HTTP/2 server and its request handlers. */
 import type { ClientConnection } from "../http/client_connection.ts";
 import type { AnswerFrames } from "./answer_frames.ts";
 import type { HeaderField } from "./static_table.ts";
 
-/** Takes in requests. */
+/** Receives requests. */
 export interface Http2Handler {
-  /** A request has begun, with all its headers. Returns what takes in its body. */
+  /** Called once the request headers are complete. Returns the receiver of the body. */
   request(stream: AnswerStream, headers: readonly HeaderField[]): RequestReceiver;
 }
 
 export interface RequestReceiver {
   /** The next part of the body, maybe empty, and whether it was the last. The receiver owns `bytes`. */
   data(bytes: Uint8Array, isLast: boolean): void;
-  /** The client has taken what was written: there is room for more. */
+  /** The client has read the output, so more can be written. */
   drained(): void;
-  /** The client has given up, or is gone: nothing follows. Returns whether work goes on that ends with {@link AnswerStream.finish}. */
+  /**
+   * The client has cancelled or disconnected, and no more data follows. Returns whether work continues that will end
+   * with {@link AnswerStream.finish}.
+   */
   cancelled(): boolean;
   /** The response has ended, in whatever way. No more data is delivered. */
   closed?(): void;
 }
 
-/** The answer to one request. Does nothing after its end. */
+/** The response to one request. Its methods do nothing after it has ended. */
 export interface AnswerStream {
   readonly client: ClientConnection;
-  /** What was written and has not left. Bytes. */
+  /** The output that was written but not yet sent. Bytes. */
   readonly unreadBytes: number;
-  /** Sends a header block, before all else. */
+  /** Sends a header block. Must be called first. */
   begin(headers: Uint8Array): void;
-  /** Sends a part of the body, as fast as the client takes it. `bytes` must not change any more. */
+  /** Sends a part of the body under flow control. The caller must not modify `bytes` afterwards. */
   write(bytes: Uint8Array): void;
   /** Sends a small part of the body if the client has room for it now, and returns whether it did. Does not keep `bytes`. */
   tryWrite(bytes: Uint8Array): boolean;
   /** Ends the response after its body, with or without trailers. */
   finish(trailers: Uint8Array | null): void;
-  /** All three at once, which is the cheapest. `body` may change afterwards. */
+  /** Sends headers, body and trailers at once, which is cheapest. The caller may modify `body` afterwards. */
   answer(frames: AnswerFrames, body: Uint8Array): void;
   /** Whether to discard the rest of a request after an early response. Otherwise the stream is reset. */
   drainsRequest: boolean;

@@ -1,6 +1,6 @@
 /**
- * An authority and what it signs, as files of one directory: `ca.crt` and `ca.key`, then a certificate and a key under the name of
- * each node and client. So each finds its key and its authority beside its certificate.
+ * Stores a CA and its certificates in one directory: `ca.crt`, `ca.key`, and a certificate and key named after each
+ * node and client. The key and the CA can therefore be found next to a certificate.
  */
 import type { X509Certificate } from "node:crypto";
 import { existsSync, lchownSync, mkdirSync, renameSync, rmSync, statSync, writeFileSync } from "node:fs";
@@ -12,7 +12,7 @@ import { issueCertificate, type KeyPair, makeAuthority, type Subject } from "./i
 import { readPemFile, splitPem, tlsError } from "./pem.ts";
 
 const dayMs = 86_400_000;
-/** Certificates are valid from so long ago on: the clocks of machines differ. */
+/** Certificates are backdated by this much, to allow for clock skew. */
 const skewMs = 3_600_000;
 
 /** The files that were written. */
@@ -26,11 +26,11 @@ export interface AuthorityPlan {
   readonly directory: string;
   readonly name: string;
   readonly days: number;
-  /** Puts a new authority in the place of one that is there, whose certificate stays trusted. */
+  /** Replaces an existing CA, whose certificate stays trusted. */
   readonly isRenewal: boolean;
 }
 
-/** Makes an authority. Throws LOCAL_RESOURCE where there is one already. */
+/** Creates a CA. Throws LOCAL_RESOURCE if a CA already exists. */
 export async function writeAuthority({ directory, name, days, isRenewal }: AuthorityPlan): Promise<WrittenPair> {
   const paths = authorityPaths(directory);
   const isThere = existsSync(paths.cert) || existsSync(paths.key);
@@ -52,14 +52,14 @@ function isInForce(pem: string): boolean {
 
 export interface Signer {
   readonly pair: KeyPair;
-  /** All that nodes and clients have to trust. */
+  /** The CA certificates that nodes and clients must trust. */
   readonly trusted: string;
   readonly until: Date;
-  /** Whether others have signed it: then its own certificate belongs to the chains that it signs. */
+  /** Whether this is an intermediate CA, whose certificate belongs in the chains that it signs. */
   readonly isBetween: boolean;
 }
 
-/** Reads the authority that is to sign. Throws TLS_FAILED where its files are missing, or do not fit together. */
+/** Reads the signing CA. Throws TLS_FAILED if its files are missing or do not match. */
 export function readSigner(
   directory: string,
   named: { readonly ca: string | null; readonly key: string | null },
@@ -100,13 +100,13 @@ function mayTheySign(certificate: X509Certificate): boolean {
 export interface IssuePlan {
   readonly directory: string;
   readonly kind: "node" | "client";
-  /** How its files are called, without their endings. */
+  /** The file name without its extension. */
   readonly file: string;
   readonly subject: Subject;
   readonly days: number;
 }
 
-/** Signs a certificate and writes it with its key. What was there under its name is replaced: nodes read it again by themselves. */
+/** Signs a certificate and writes it with its key. Existing files are replaced, and nodes reload them automatically. */
 export async function writeCertificate(signer: Signer, plan: IssuePlan): Promise<WrittenPair> {
   const { directory, kind, file, subject, days } = plan;
   const until = new Date(Math.min(Date.now() + days * dayMs, signer.until.getTime()));
@@ -138,7 +138,7 @@ function write(directory: string, paths: { readonly cert: string; readonly key: 
   }
 }
 
-/** A reader sees the old file or the new one, and never one that others may read for a moment. */
+/** Replaces a file atomically. The new file never has wider permissions than `mode`. */
 function replace(path: string, text: string, mode: number): void {
   const temporary = `${path}.${process.pid}.tmp`;
   rmSync(temporary, { force: true });

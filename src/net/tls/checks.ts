@@ -1,4 +1,4 @@
-/** Finds out what is wrong with a certificate before others refuse it: says what, whose it is, and since when. */
+/** Validates certificates before a peer rejects them. Errors name the problem, the subject and the relevant date. */
 import type { X509Certificate } from "node:crypto";
 import type { ProaError } from "../../lib/errors.ts";
 import type { ClientMaterial, TlsPaths } from "./credentials.ts";
@@ -6,10 +6,11 @@ import { factsOf, parseCertificate, parseKey, type Usage } from "./inspect.ts";
 import { splitPem, tlsError } from "./pem.ts";
 import { instantText } from "./instant.ts";
 
-/** Throws TLS_FAILED for the first thing that is wrong with what `paths` hold, which is to be used as `usage` says. */
+/** Throws TLS_FAILED for the first problem that prevents using the files at `paths` for `usages`. */
 export function checkMaterial(material: ClientMaterial, paths: TlsPaths, usages: readonly Usage[]): void {
   const named = splitPem(material.ca ?? "").map((pem) => parseCertificate(pem, paths.ca ?? ""));
-  const authorities = named.filter((authority) => dateProblem(authority, "") === null); // old ones may stay beside new ones
+  // Expired CAs may remain next to new CAs.
+  const authorities = named.filter((authority) => dateProblem(authority, "") === null);
   if (named[0] !== undefined && authorities.length === 0) refuse(dateProblem(named[0], paths.ca ?? ""));
   if (material.cert === undefined || paths.cert === null) return;
   const chain = splitPem(material.cert).map((pem) => parseCertificate(pem, paths.cert ?? ""));
@@ -43,7 +44,7 @@ function refuse(problem: ProaError | null): void {
   if (problem !== null) throw problem;
 }
 
-/** Whether `certificate` is not in force now. */
+/** Checks that `certificate` is within its validity period. */
 function dateProblem(certificate: X509Certificate, path: string): ProaError | null {
   const { name, from, until, isAuthority } = factsOf(certificate);
   const now = Date.now();
@@ -70,7 +71,7 @@ function usageProblem(certificate: X509Certificate, path: string, wanted: readon
   });
 }
 
-/** Whether no chain leads from `certificate` to an authority that is trusted. */
+/** Checks that a chain leads from `certificate` to a trusted CA. */
 function issuerProblem(
   certificate: X509Certificate,
   known: { readonly between: readonly X509Certificate[]; readonly authorities: readonly X509Certificate[] },

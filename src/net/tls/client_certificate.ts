@@ -1,4 +1,4 @@
-/** Who a client is by the certificate that it has shown in its handshake. */
+/** Identifies a client by the certificate that it presented in the handshake. */
 import type { PeerCertificate, TLSSocket } from "node:tls";
 import type { ClientCertificate, ClientConnection } from "../http/client_connection.ts";
 import { alternativeNamesOf, factsOf, parseCertificate, usagesIn } from "./inspect.ts";
@@ -25,12 +25,12 @@ function certificateOf(shown: PeerCertificate): ClientCertificate {
   };
 }
 
-/** A field of a name may be there several times, or not at all. */
+/** A field of a distinguished name may be repeated or absent. */
 function valuesOf(field: string | readonly string[] | undefined): readonly string[] {
   return field === undefined ? [] : [field].flat();
 }
 
-/** What is wrong with a certificate that the system refused for `reason`: whose it is, and since when. */
+/** Describes why the TLS library rejected a certificate for `reason`, with the subject and the relevant date. */
 function problemOf({ raw }: PeerCertificate, reason: string): string {
   const { name, issuer, from, until, usages } = factsOf(parseCertificate(raw, "the client"));
   const now = Date.now();

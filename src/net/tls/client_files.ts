@@ -1,4 +1,6 @@
-/** A client's certificates in files, as `--ca`, `--cert` and `--key` name them. What is wrong with one is found out only when a connection fails. */
+/**
+ * A client's certificate files, from `--ca`, `--cert` and `--key`. They are validated only after a connection fails.
+ */
 import type { ProaError } from "../../lib/errors.ts";
 import type { ClientMaterial, TlsPaths } from "./credentials.ts";
 import { completePaths, readMaterial, stateOfFiles } from "./files.ts";
@@ -15,7 +17,7 @@ export class ClientFiles {
     this.paths = completePaths(paths);
   }
 
-  /** What a connection that is made now shows and trusts, wherever it leads. Throws TLS_FAILED for files that cannot be read. */
+  /** The current certificates for a new connection to any endpoint. Throws TLS_FAILED if the files cannot be read. */
   materialFor(): ClientMaterial {
     const state = stateOfFiles(this.paths);
     if (state === this.seen) return this.material;
@@ -23,7 +25,7 @@ export class ClientFiles {
       this.material = readMaterial(this.paths);
       this.seen = state;
     } catch (error) {
-      if (this.seen === "") throw error; // else they are being exchanged: the old ones hold until they are whole
+      if (this.seen === "") throw error; // otherwise a rotation is in progress, so keep the old files
     }
     return this.material;
   }

@@ -1,23 +1,23 @@
-/** What one end of a TLS connection shows and trusts, however it is kept. */
+/** The certificates that one end of a TLS connection presents and trusts, independent of their storage. */
 
-/** Texts in PEM, as `node:tls` takes them. */
+/** PEM text, as `node:tls` expects it. */
 export interface TlsMaterial {
-  /** The authorities that the other end's certificate may come from. */
+  /** The CAs that may sign the peer's certificate. */
   readonly ca: string;
-  /** The certificate of this end, and those between it and its authority. */
+  /** This end's certificate, followed by any intermediate certificates. */
   readonly cert: string;
   readonly key: string;
 }
 
-/** A client may have no certificate, and trust the authorities that its system trusts. */
+/** A client may have no certificate, and may use the system trust store. */
 export type ClientMaterial = Partial<TlsMaterial>;
 
 export interface TlsCredentials<M extends ClientMaterial = TlsMaterial> {
-  /** As they are now: the same object until they change. Never throws. */
+  /** The current material. The same object is returned until it changes. Never throws. */
   current(): M;
 }
 
-/** Where certificates and key are kept. */
+/** The paths of the certificates and the key. */
 export interface TlsPaths {
   readonly ca: string | null;
   readonly cert: string | null;

@@ -1,4 +1,4 @@
-/** Finds out why a connection with TLS does not come about: looks at this end's files, then at what the other end shows. */
+/** Diagnoses a failed TLS connection. Checks the local files first, and then the server's certificate. */
 import type { X509Certificate } from "node:crypto";
 import { checkServerIdentity, connect, type TLSSocket } from "node:tls";
 import { ProaError } from "../../lib/errors.ts";
@@ -9,7 +9,7 @@ import { factsOf, parseCertificate } from "./inspect.ts";
 import { instantText } from "./instant.ts";
 import { splitPem, tlsError } from "./pem.ts";
 
-/** The reason, as an error with the code TLS_FAILED; null where both ends can speak to each other as far as can be seen. */
+/** Returns the cause as a TLS_FAILED error, or null if no problem was found within `timeoutMs`. */
 export async function explainFailure(
   endpoint: string,
   { material, paths }: { readonly material: ClientMaterial; readonly paths: TlsPaths },
@@ -27,8 +27,8 @@ export async function explainFailure(
 }
 
 /**
- * The certificate that `endpoint` shows, and what is wrong with it. `ca` names the authorities that count; without it any
- * will do. Throws TLS_FAILED or UNREACHABLE where it shows none.
+ * Fetches and validates the certificate of `endpoint`. `ca` is the file of trusted CAs; null accepts any issuer. Throws
+ * TLS_FAILED or UNREACHABLE if the server presents no certificate within `timeoutMs`.
  */
 export async function certificateOf(
   endpoint: string,
@@ -58,7 +58,7 @@ function speaksPlain(endpoint: string): ProaError {
   });
 }
 
-/** What a server shows of itself, and what the system says to it. */
+/** A server's certificate, and the TLS library's verdict on it. */
 interface Shown {
   readonly host: string;
   readonly certificate: X509Certificate;
@@ -66,7 +66,7 @@ interface Shown {
   readonly isTrusted: boolean;
 }
 
-/** `plain` for a server that speaks no TLS, null for none at all. */
+/** Returns `plain` if the server does not use TLS, and null if no server responds. */
 function shownBy(endpoint: string, material: ClientMaterial, timeoutMs: number): Promise<Shown | "plain" | null> {
   const { hostname, port } = new URL(`https://${endpoint}`);
   const to = { host: hostname.replace(/^\[|\]$/g, ""), port: Number(port || 443) };
@@ -93,7 +93,7 @@ function shownBy(endpoint: string, material: ClientMaterial, timeoutMs: number):
   return shown.finally(() => end());
 }
 
-/** Whether what came back was no TLS. */
+/** Whether the error means that the response was not TLS. */
 function isForeign(error: Error): boolean {
   return /WRONG_VERSION|wrong version|PROTOCOL|HANDSHAKE_FAILURE|InvalidContentType|corrupt message/i.test(
     `${"code" in error ? String(error.code) : ""} ${error.message}`,

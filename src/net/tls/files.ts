@@ -1,13 +1,16 @@
-/** Reads certificates and keys from their files, and finds those that are not named: beside the certificate, under their usual names. */
+/**
+ * Reads certificates and keys from files. Unspecified files are looked up next to the certificate, under their usual
+ * names.
+ */
 import { existsSync, statSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
 import type { ClientMaterial, TlsPaths } from "./credentials.ts";
 import { readPemFile, tlsError } from "./pem.ts";
 
-/** Names of authorities, as `proa cert ca` and secrets of Kubernetes have them, and others. */
+/** Common names of CA files, including the name that `proa cert ca` and Kubernetes secrets use. */
 const authorityNames = ["ca.crt", "ca.pem"];
 
-/** `paths` with the key and the authorities that lie beside the certificate, where they are not named. */
+/** Fills in a missing key or CA path with the file next to the certificate. */
 export function completePaths({ ca, cert, key }: TlsPaths): TlsPaths {
   if (cert === null) return { ca, cert, key };
   const directory = dirname(cert);
@@ -18,8 +21,8 @@ export function completePaths({ ca, cert, key }: TlsPaths): TlsPaths {
 }
 
 /**
- * What is in the files of `paths`, which must be complete. A key may stand in the file of its certificate. Looks into no
- * certificate, which would take longer than a whole request: see checks.ts. Throws TLS_FAILED.
+ * Reads the files of `paths`, which must be complete. The key may be in the certificate's file. Certificates are not
+ * parsed, which would take longer than a whole request; see checks.ts. Throws TLS_FAILED.
  */
 export function readMaterial({ ca, cert, key }: TlsPaths): ClientMaterial {
   if (cert === null && key !== null)
@@ -50,7 +53,7 @@ function keyIn(path: string, cert: string): string {
   });
 }
 
-/** A text that changes when one of the files does. */
+/** A string that changes whenever one of the files changes. */
 export function stateOfFiles({ ca, cert, key }: TlsPaths): string {
   return [ca, cert, key].map((path) => (path === null ? "" : stateOf(path))).join(" ");
 }
@@ -60,6 +63,6 @@ function stateOf(path: string): string {
     const { ino, size, mtimeMs } = statSync(path);
     return `${ino}/${size}/${mtimeMs}`;
   } catch {
-    return "absent"; // or in a directory that may not be read: who reads the file says so
+    return "absent"; // or its directory is unreadable, which reading the file reports
   }
 }

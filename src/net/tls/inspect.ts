@@ -1,4 +1,6 @@
-/** What certificates say: whose they are, for what, since when and until when. Answers in plain values, for checks, errors and `proa cert show`. */
+/**
+ * Extracts the subject, usages and validity of certificates as plain values, for checks, errors and `proa cert show`.
+ */
 import { createPrivateKey, type KeyObject, X509Certificate } from "node:crypto";
 import { readJsonText } from "../../lib/json.ts";
 import { quoteWord } from "../../lib/shell_quote.ts";
@@ -16,13 +18,13 @@ export interface CertificateFacts {
   readonly serialNumber: string;
   /** SHA-256, in hexadecimal digits. */
   readonly fingerprint: string;
-  /** What it may be used for; null where it does not restrict that. */
+  /** The permitted usages; null if they are unrestricted. */
   readonly usages: readonly Usage[] | null;
 }
 
 export type Usage = "server" | "client";
 
-/** The first certificate of `pem`, or one in DER. Throws TLS_FAILED, which names `path`, for bytes that are none. */
+/** Parses the first certificate of `pem`, or a DER certificate. Throws TLS_FAILED, naming `path`, for invalid input. */
 export function parseCertificate(pem: string | Uint8Array, path: string): X509Certificate {
   try {
     return new X509Certificate(pem);
@@ -52,7 +54,7 @@ export function factsOf(certificate: X509Certificate): CertificateFacts {
   };
 }
 
-/** Names are a line for each part, such as `CN=ada`. */
+/** A distinguished name has one line for each part, such as `CN=ada`. */
 function nameIn(name: string): string | null {
   return /^CN=(.+)$/m.exec(name)?.[1] ?? null;
 }
@@ -61,7 +63,7 @@ function oneLine(name: string): string {
   return name.split("\n").join(", ");
 }
 
-/** The names in a text such as `DNS:localhost, IP Address:127.0.0.1`, where one with a comma in it stands in quotes. */
+/** Splits a list such as `DNS:localhost, IP Address:127.0.0.1`. A name that contains a comma is quoted. */
 export function alternativeNamesOf(text: string): readonly string[] {
   return [...text.matchAll(/([A-Za-z ]{1,32}):("(?:[^"\\]|\\.)*"|[^,]*)(?:, |$)/g)].map(([, kind = "", value = ""]) => {
     const quoted = value.startsWith('"') ? readJsonText(value) : null;
@@ -110,7 +112,7 @@ function childrenOf(parent: Pick<DerValue, "content"> | undefined): readonly Der
   return children;
 }
 
-/** The private key in `file`. Throws TLS_FAILED where it has none that can be used. */
+/** The private key in `file`. Throws TLS_FAILED if the file has no usable key. */
 export function parseKey({ path, keys: [pem] }: PemFile): KeyObject {
   if (pem === undefined)
     throw tlsError(`Cannot use ${path}: it holds no private key`, { hint: "specify the key with --key" });

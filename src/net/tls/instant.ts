@@ -1,4 +1,4 @@
-/** A moment as people read it: its date, and how far it is from now. */
+/** Formats a point in time as a date and a distance from now. */
 
 const units = [
   ["year", 365 * 86_400_000],

@@ -1,4 +1,4 @@
-/** Makes certificates: an authority that signs others, and what it signs for nodes and clients. Loaded only by what makes some. */
+/** Issues certificates for CAs, nodes and clients. Loaded only by code that issues certificates. */
 import "reflect-metadata"; // the library fails without it
 import {
   AuthorityKeyIdentifierExtension,
@@ -33,7 +33,7 @@ export interface Validity {
 
 const signing = { name: "ECDSA", namedCurve: "P-256", hash: "SHA-256" } as const;
 
-/** An authority that signs certificates, and is signed by itself. */
+/** Creates a self-signed CA. */
 export async function makeAuthority(name: string, validity: Validity): Promise<KeyPair> {
   const keys = await newKeys();
   const certificate = await X509CertificateGenerator.createSelfSigned({
@@ -52,7 +52,7 @@ export async function makeAuthority(name: string, validity: Validity): Promise<K
   return pemOf(certificate, keys.privateKey);
 }
 
-/** What a certificate says of its owner. */
+/** The subject of a certificate. */
 export interface Subject {
   readonly commonName: string;
   readonly organizations?: readonly string[];
@@ -113,7 +113,7 @@ export async function signPublicKey(
   return `${certificate.toString("pem").trim()}\n`;
 }
 
-/** The key of an authority, which may have been made elsewhere: with RSA, on a curve or as Ed25519. */
+/** Imports the key of a CA. A key from another tool may be RSA, ECDSA or Ed25519. */
 async function signerOf(key: KeyObject): Promise<{ readonly algorithm: Algorithm; readonly key: CryptoKey }> {
   const algorithm = algorithmOf(key);
   const pkcs8 = new Uint8Array(key.export({ type: "pkcs8", format: "der" }));
@@ -134,7 +134,7 @@ function algorithmOf({ asymmetricKeyType, asymmetricKeyDetails }: KeyObject): Al
   );
 }
 
-/** By the names of OpenSSL. */
+/** Keyed by OpenSSL's curve names. */
 const curves: Readonly<Record<string, { readonly namedCurve: string; readonly hash: string }>> = {
   prime256v1: { namedCurve: "P-256", hash: "SHA-256" },
   secp384r1: { namedCurve: "P-384", hash: "SHA-384" },
@@ -145,7 +145,7 @@ function newKeys(): Promise<CryptoKeyPair> {
   return crypto.subtle.generateKey(signing, true, ["sign", "verify"]);
 }
 
-/** Positive, and different for each certificate: authorities and browsers tell them apart by it. */
+/** Positive and unique, because CAs and browsers identify certificates by their serial number. */
 function newSerialNumber(): string {
   const bytes = randomBytes(16);
   bytes.writeUInt8((bytes.readUInt8(0) & 0x3f) | 0x40, 0);

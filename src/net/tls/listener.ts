@@ -1,11 +1,11 @@
-/** A listener whose connections speak TLS, in the place of a plain one: under the HTTP server, or any other protocol. */
+/** A TLS listener that replaces a plain listener, for the HTTP server or any other protocol. */
 import type { Socket } from "node:net";
 import type { ClientConnection } from "../http/client_connection.ts";
 import { listenForSockets } from "../http/node_listener.ts";
 import type { ByteStream, Listen, StreamReceiver } from "../http/stream.ts";
 import { TlsServerSide, type TlsServerOptions } from "./server_side.ts";
 
-/** Listens as {@link Runtime.listen} does, but binds the port only after the call: see `bound` of what it returns. */
+/** Listens like {@link Runtime.listen}, but binds the port asynchronously; see `bound` in the result. */
 export function listenWithTls(options: TlsServerOptions): Listen {
   const side = new TlsServerSide(options);
   return (address, accept) =>
@@ -16,11 +16,11 @@ export function listenWithTls(options: TlsServerOptions): Listen {
     });
 }
 
-/** A connection from the moment when it was accepted; what is written before the end of its handshake waits for that. */
+/** An accepted connection. Writes are buffered until the handshake is complete. */
 class SocketStream implements ByteStream {
   client: ClientConnection;
   receiver: StreamReceiver | null = null;
-  /** Null until it is known what the client speaks. */
+  /** Null until the client's protocol is known. */
   private socket: Socket | null = null;
   private readonly early: Uint8Array[] = [];
   private isPaused = false;
@@ -54,7 +54,7 @@ class SocketStream implements ByteStream {
 
   write(bytes: Uint8Array): void {
     if (this.isEnding || this.isClosed) return;
-    const copy = new Uint8Array(bytes); // a socket keeps what does not leave at once
+    const copy = new Uint8Array(bytes); // a socket retains the bytes that it cannot send at once
     if (this.socket === null) this.early.push(copy);
     else this.socket.write(copy);
   }

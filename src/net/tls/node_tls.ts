@@ -1,4 +1,7 @@
-/** The TLS of a node: what it shows and trusts, whom it serves, and how it speaks to the other nodes while a cluster changes to TLS. */
+/**
+ * A node's TLS setup: its certificates, the clients that it accepts, and its peer connections during a migration to
+ * TLS.
+ */
 import type { Listen } from "../http/stream.ts";
 import type { Logger } from "../../lib/logger.ts";
 import { missingRoot } from "./checks.ts";
@@ -11,9 +14,9 @@ import type { TlsRestrictions } from "./restrictions.ts";
 import { WatchedFiles } from "./watched_files.ts";
 
 export interface NodeTlsSettings extends TlsPaths {
-  /** `both` serves plain connections as well, and uses them to nodes that speak nothing else: for the time of a change. */
+  /** `both` is for a migration: it also accepts plain connections, and uses them for nodes without TLS. */
   readonly mode: "required" | "both";
-  /** Whether clients must show a certificate. */
+  /** Whether clients must present a certificate. */
   readonly clientCertificates: "required" | "optional";
   readonly restrictions?: TlsRestrictions;
   /** Whether `ca` is the CA of the clients only. It is then not looked for beside `cert`, and need not have signed it. */
@@ -53,8 +56,8 @@ export class NodeTls {
   }
 
   /**
-   * Listens with TLS. Plain connections are let through where the node serves them, and with `answersPlain` always: so that
-   * a protocol can say in its own words that it wants TLS.
+   * Listens with TLS. Plain connections are accepted if the node serves them. With `answersPlain` they are always
+   * accepted, so that the protocol can respond with its own error that TLS is required.
    */
   listener(options: { readonly answersPlain: boolean; readonly protocols?: readonly string[] }): Listen {
     const { credentials, logger } = this;

@@ -1,16 +1,16 @@
-/** How a node speaks to the service ports of the others: with TLS, and while the cluster changes to it, as each of them can. */
+/** Chooses how a node connects to other service ports: with TLS or, during a migration, as each peer supports. */
 import type { ClientMaterial, TlsCredentials } from "./credentials.ts";
 
-/** Asks a node in plain HTTP whether it speaks TLS; null where it does not answer. */
+/** Queries a node over plain HTTP whether it supports TLS; null if it does not respond. */
 export type SpeaksTls = (endpoint: string) => Promise<boolean | null>;
 
-/** How long an answer counts: a node that is restarted may speak another way. Milliseconds. */
+/** How long a result is cached, because a node may restart with another configuration. Milliseconds. */
 const validMs = 5000;
 
 export class PeerSecurity {
   private readonly known = new Map<string, { readonly isSecure: boolean; readonly untilMs: number }>();
 
-  /** `speaksTls` is null where all nodes have to. */
+  /** `speaksTls` is null if all nodes must use TLS. */
   constructor(
     private readonly credentials: TlsCredentials,
     private readonly speaksTls: SpeaksTls | null,
@@ -24,7 +24,7 @@ export class PeerSecurity {
     return this.ask(endpoint, this.speaksTls);
   }
 
-  /** A node logs what its transport finds wrong with a peer; requests only say that they failed. */
+  /** The transport logs a peer's certificate problems. Requests report only that they failed. */
   explain(): Promise<null> {
     return Promise.resolve(null);
   }

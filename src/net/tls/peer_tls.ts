@@ -1,6 +1,6 @@
 /**
- * Mutual TLS between the replicate ports of nodes. A peer must show a certificate that the authority of the cluster has signed
- * for a server, and that names the host at which the server list has it: so the certificate of a client opens no replicate port.
+ * Mutual TLS between the replicate ports of nodes. A peer must present a server certificate, signed by the cluster's
+ * CA, for its host in the server list. A client certificate therefore gives no access to a replicate port.
  */
 import type { Socket } from "node:net";
 import { checkServerIdentity, connect, TLSSocket } from "node:tls";
@@ -15,7 +15,7 @@ import { handshakeMs, TlsServerSide } from "./server_side.ts";
 export interface PeerTlsOptions {
   readonly credentials: TlsCredentials;
   readonly paths: TlsPaths;
-  /** Whether peers may speak without TLS: for the time of a change. */
+  /** Whether peers may connect without TLS, as needed during a migration. */
   readonly acceptsPlain: boolean;
   /** Why a valid certificate does not identify member `id`. Only for clusters whose certificates contain node ids. */
   readonly memberProblem?: ((certificate: ClientCertificate, id: number) => string | null) | undefined;
@@ -42,12 +42,14 @@ export class PeerTls {
     return connect({ host, port, ...this.options.credentials.current(), minVersion: "TLSv1.2" });
   }
 
-  /** Calls `done` with the connection of a peer, or with why it is none: null where it has ended before that. */
+  /**
+   * Calls `done` with the connection and the reason to reject it, or null. Not called if the connection closes first.
+   */
   accept(raw: Socket, done: (socket: Socket, problem: string | null) => void): void {
     this.side.unwrap(raw, (socket, client) => done(socket, client.isEncrypted ? problemOf(client) : null));
   }
 
-  /** Whether the certificate at the other end of `socket` names `host`; true where it speaks without TLS. */
+  /** Whether the peer's certificate is valid for `host`; true if the connection does not use TLS. */
   names(socket: Socket, host: string): boolean {
     return !(socket instanceof TLSSocket) || checkServerIdentity(host, socket.getPeerCertificate()) === undefined;
   }
@@ -60,7 +62,7 @@ export class PeerTls {
     return certificate === null ? "the peer has no valid certificate" : memberProblem(certificate, id);
   }
 
-  /** Why the peer at `place` was refused, as far as its certificate or ours tells; else null. */
+  /** Why the connection to the peer failed, if either certificate explains it; otherwise null. */
   async explain({ host, port }: Place): Promise<string | null> {
     const { credentials, paths } = this.options;
     const endpoint = `${host.includes(":") ? `[${host}]` : host}:${port}`;
@@ -68,7 +70,7 @@ export class PeerTls {
   }
 }
 
-/** Why a client with a certificate is no node. */
+/** Why a client's certificate does not identify a node; null if it does. */
 function problemOf({ certificate, certificateProblem }: ClientConnection): string | null {
   if (certificate === null) return certificateProblem ?? "it presented no certificate";
   return certificate.isServer

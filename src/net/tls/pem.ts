@@ -1,6 +1,6 @@
 /**
- * Certificates and private keys as people have them, made plain PEM: with a byte-order mark, CRLF, indents or other text
- * around the blocks, in UTF-16, in Base64 once more, or in DER. Looks into none of them: see inspect.ts.
+ * Normalizes certificates and private keys to plain PEM. Accepts a byte-order mark, CRLF, indentation, text around the
+ * blocks, UTF-16, Base64-encoded PEM, and DER. The blocks are not parsed; see inspect.ts.
  */
 import { readFileSync, statSync } from "node:fs";
 import { ProaError } from "../../lib/errors.ts";
@@ -8,17 +8,17 @@ import { quoteWord } from "../../lib/shell_quote.ts";
 import { errorCode } from "../../lib/system_errors.ts";
 import { decodeText } from "../../lib/text_encoding.ts";
 
-/** What one file holds, each block in PEM with a line end after it, in the order of the file. */
+/** The blocks of one file in their order, each as PEM with a trailing newline. */
 export interface PemFile {
   readonly path: string;
   readonly certificates: readonly string[];
   readonly keys: readonly string[];
 }
 
-/** The authorities of a whole system have a few hundred KiB. Bytes. */
+/** A complete system trust store has a few hundred KiB. Bytes. */
 const fileBytesMax = 4 * 1024 * 1024;
 
-/** Reads the file at `path`. Throws TLS_FAILED where it cannot be read, or holds neither certificate nor key. */
+/** Reads the file at `path`. Throws TLS_FAILED if it is unreadable, or contains neither a certificate nor a key. */
 export function readPemFile(path: string): PemFile {
   const bytes = bytesOf(path);
   const blocks = blocksIn(path, bytes);
@@ -39,14 +39,14 @@ export function tlsError(message: string, detail: { readonly hint: string; reado
   return new ProaError("TLS_FAILED", message, detail);
 }
 
-/** The blocks of a text in plain PEM, each by itself. */
+/** Splits plain PEM text into its blocks. */
 export function splitPem(text: string): readonly string[] {
   return text.match(/-----BEGIN [^]*?-----END [A-Z0-9 ]+-----\n?/g) ?? [];
 }
 
 interface Block {
   readonly label: string;
-  /** Base64, a line of 64 characters each; with the headers of an encrypted key before it. */
+  /** Base64 in lines of 64 characters, preceded by the headers of an encrypted key. */
   readonly lines: readonly string[];
 }
 
@@ -67,7 +67,7 @@ function blocksIn(path: string, bytes: Uint8Array): readonly Block[] {
   if (isDer(bytes)) return [blockOfDer(bytes)];
   const decoded = decodeText(bytes);
   if (!decoded.ok) throw tlsError(`Cannot use ${path}: ${decoded.reason}`, { hint: hintFor("", path) });
-  const text = decoded.text.trimStart().startsWith("LS0tLS1CRUdJT") // "-----BEGIN" in Base64, as a secret of Kubernetes shows it
+  const text = decoded.text.trimStart().startsWith("LS0tLS1CRUdJT") // "-----BEGIN" in Base64, as in a Kubernetes secret
     ? Buffer.from(decoded.text, "base64").toString("latin1")
     : decoded.text;
   const found = text.matchAll(/-----BEGIN ([A-Z0-9 ]+)-----([^]*?)-----END \1-----/g);
@@ -80,7 +80,7 @@ function blocksIn(path: string, bytes: Uint8Array): readonly Block[] {
   return blocks;
 }
 
-/** The content of a block, whatever stood around its lines. */
+/** The lines of a block, without the text around them. */
 function linesOf(content: string): readonly string[] {
   const lines = content
     .replaceAll("\\n", "\n")
@@ -95,7 +95,7 @@ function linesOf(content: string): readonly string[] {
   return headers.length === 0 ? body : [...headers, "", ...body];
 }
 
-/** Whether `bytes` are one sequence, as long as it says: a text that begins with "0" is not. */
+/** Whether `bytes` are one DER sequence of the declared length. Text that merely begins with "0" is not. */
 function isDer(bytes: Uint8Array): boolean {
   if (bytes[0] !== tag.sequence) return false;
   const start = afterHeader(bytes, 0);
@@ -104,7 +104,9 @@ function isDer(bytes: Uint8Array): boolean {
   return start + length === bytes.length;
 }
 
-/** What DER holds shows in its first elements: all but a certificate begin with a number, or with how a key is encrypted. */
+/**
+ * The first elements identify the type: anything but a certificate begins with an integer or an encryption algorithm.
+ */
 function blockOfDer(bytes: Uint8Array): Block {
   const inner = afterHeader(bytes, 0);
   const base64 = Buffer.from(bytes).toString("base64");
@@ -124,7 +126,7 @@ function labelOfDer(bytes: Uint8Array, inner: number): string {
   return bytes[inner + 3] === tag.sequence ? "PRIVATE KEY" : "RSA PRIVATE KEY";
 }
 
-/** Where the content of the element at `at` begins. */
+/** The offset of the content of the element at `at`. */
 function afterHeader(bytes: Uint8Array, at: number): number {
   const length = bytes[at + 1] ?? 0;
   return at + 2 + (length < 0x80 ? 0 : length & 0x7f);

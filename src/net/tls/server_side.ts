@@ -1,6 +1,6 @@
 /**
- * The server's side of TLS, on TCP connections that were accepted elsewhere: tells by the first byte whether a client speaks
- * TLS, and who it is by its certificate. Each new connection gets the certificates of its moment.
+ * The server side of TLS, on TCP connections that were accepted elsewhere. Detects TLS by the first byte, and
+ * identifies the client by its certificate. Each new connection uses the current certificates.
  */
 import type { Socket } from "node:net";
 import { createServer, type Server, type TLSSocket } from "node:tls";
@@ -14,30 +14,30 @@ import { restricted, type TlsRestrictions } from "./restrictions.ts";
 
 export interface TlsServerOptions {
   readonly credentials: TlsCredentials;
-  /** Whether clients that do not speak TLS are let through; else their connections are closed. */
+  /** Whether clients without TLS are accepted. Otherwise their connections are closed. */
   readonly acceptsPlain: boolean;
-  /** What clients can choose to speak inside, the best first, such as `h2`; without it they are not asked. */
+  /** The ALPN protocols in order of preference, such as `h2`. If omitted, no protocol is negotiated. */
   readonly protocols?: readonly string[] | undefined;
   readonly restrictions?: TlsRestrictions | undefined;
   readonly logger: Logger;
 }
 
-/** Takes the connection from here on: `socket` carries what the client means, and is paused. */
+/** Takes over the connection. `socket` carries the plaintext, and is paused. */
 export type Unwrapped = (socket: Socket, client: ClientConnection) => void;
 
-/** The first byte of a TLS connection: a record of a handshake. No method of HTTP and no frame of ours begins so. */
+/** The first byte of a TLS connection, which marks a handshake record. No HTTP method or proa frame begins with it. */
 const handshakeRecord = 0x16;
-/** How long a client may take for its handshake. Milliseconds. */
+/** How long the other end may take for a handshake. Milliseconds. */
 export const handshakeMs = 20_000;
 
 export class TlsServerSide {
   private engine: { readonly material: TlsMaterial; readonly server: Server } | null = null;
-  /** What waits for the end of its handshake, by {@link placeOf}. */
+  /** Connections whose handshake is in progress, by {@link placeOf}. */
   private readonly shaking = new Map<string, Unwrapped>();
 
   constructor(private readonly options: TlsServerOptions) {}
 
-  /** `done` is called once, after the client's first bytes or its handshake; never where the connection ends before. */
+  /** `done` is called once, after the client's first bytes or its handshake, unless the connection closes first. */
   unwrap(raw: Socket, done: Unwrapped): void {
     raw.once("data", (first: Uint8Array) =>
       guarded(raw, () => {
@@ -75,7 +75,7 @@ export class TlsServerSide {
     done(socket, restricted(clientOf(socket), socket, this.options.restrictions));
   }
 
-  /** A server that never listens: it is handed its connections. */
+  /** A server that never listens. Accepted connections are passed to it. */
   private server(): Server {
     const material = this.options.credentials.current();
     if (this.engine?.material === material) return this.engine.server;
@@ -96,7 +96,7 @@ export class TlsServerSide {
       minVersion: "TLSv1.2",
       ...this.options.restrictions?.handshake,
       requestCert: true,
-      rejectUnauthorized: false, // the answer to a request can say what is wrong, an alert cannot
+      rejectUnauthorized: false, // a response can explain the problem, and a TLS alert cannot
       handshakeTimeout: handshakeMs,
       allowHalfOpen: true,
       ...(protocols !== undefined && { ALPNProtocols: [...protocols] }),
@@ -119,7 +119,7 @@ function guarded(socket: Socket, run: () => void): void {
   }
 }
 
-/** Tells connections that are open at the same time apart, with TLS and without. */
+/** A unique key for an open connection, which is the same for its TCP socket and its TLS socket. */
 function placeOf({ remoteAddress, remotePort, localAddress, localPort }: Socket): string {
   return `${remoteAddress} ${remotePort} ${localAddress} ${localPort}`;
 }

@@ -1,4 +1,4 @@
-/** Certificates in files that are read again when they change, so that no program has to be restarted for new ones. */
+/** Reloads certificate files when they change, so that rotation needs no restart. */
 import { ProaError } from "../../lib/errors.ts";
 import type { Logger } from "../../lib/logger.ts";
 import { reportInternalError } from "../http/failure_boundary.ts";
@@ -8,15 +8,15 @@ import { readMaterial, stateOfFiles } from "./files.ts";
 import { factsOf, parseCertificate, type Usage } from "./inspect.ts";
 import { instantText } from "./instant.ts";
 
-/** How long files are taken for unchanged after a look at them: connections may come by the thousand. Milliseconds. */
+/** The minimum time between checks for changed files, because connections can arrive by the thousand. Milliseconds. */
 const glanceMs = 500;
 
 export interface WatchOptions<M extends ClientMaterial> {
   /** Complete: see `completePaths`. */
   readonly paths: TlsPaths;
-  /** What the certificate has to be good for. */
+  /** The usages that the certificate must permit. */
   readonly usages: () => readonly Usage[];
-  /** Narrows what was read to what is needed; throws TLS_FAILED where something is missing. */
+  /** Narrows the material to the required parts. Throws TLS_FAILED if a part is missing. */
   readonly need: (material: ClientMaterial) => M;
   /** Whether the certificate may come from a CA that is not in the CA file. */
   readonly skipsIssuer?: () => boolean;
@@ -25,7 +25,7 @@ export interface WatchOptions<M extends ClientMaterial> {
 
 export class WatchedFiles<M extends ClientMaterial> implements TlsCredentials<M> {
   private material: M;
-  /** By size, time and place of each file: what `material`, or the last refused change, was read from. */
+  /** The size, time and identity of the files from which `material`, or the last rejected change, was read. */
   private seen: string;
   private lookedMs = performance.now();
 
@@ -35,7 +35,7 @@ export class WatchedFiles<M extends ClientMaterial> implements TlsCredentials<M>
     this.material = this.read();
   }
 
-  /** The newest that can be used: files that are changed one after the other do not fit together for a moment. */
+  /** The newest usable material. Files that are replaced one after another briefly do not match. */
   current(): M {
     const now = performance.now();
     if (now - this.lookedMs < glanceMs) return this.material;
