@@ -1,4 +1,4 @@
-/** The Auth service of etcd, on the users and roles of the cluster: those that `proa user` and `proa role` show. */
+/** The Auth service of etcd. It uses the same users and roles as `proa user` and `proa role`. */
 import { ProaError } from "../../lib/errors.ts";
 import { successor } from "../../lib/key_order.ts";
 import { grpcCodes } from "../../net/http2/mod.ts";
@@ -45,7 +45,7 @@ import { type Handle, type Rpc, unary, type UnaryRpc } from "./rpc.ts";
 const accesses = ["read", "write", "readwrite"] as const;
 const rootName = "root";
 
-/** Its hashes are of another kind than those that nodes keep. */
+/** etcd's password hashes use a different algorithm than proa's. */
 const foreignHash = new EtcdError(grpcCodes.unimplemented, "etcdserver: hashed passwords are not supported");
 
 export function authService(): readonly Rpc[] {
@@ -61,7 +61,7 @@ function call<Q extends Fields, S extends Fields>(
   return unary([`/etcdserverpb.Auth/${method}`, `/v3/auth/${path}`], request, response, handle);
 }
 
-/** A call that only root may make, where the cluster has users: that is looked at before what it asks for. */
+/** A call that requires the role root if authentication is enabled. The role is checked before the arguments. */
 function rootCall<Q extends Fields, S extends Fields>(
   paths: readonly [string, string],
   request: MessageType<Q>,
@@ -171,7 +171,7 @@ function roles(): readonly Rpc[] {
   return [
     rootCall(["RoleAdd", "role/add"], NameRequest, OnlyHeader, async ({ name }, { context }) => {
       if (name === "") throw etcdError("roleEmpty");
-      if (name === rootName) return { header: headerOf(context) }; // it exists always, and etcd wants it to be added
+      if (name === rootName) return { header: headerOf(context) }; // root always exists, but etcd requires adding it
       return change(context, { ALREADY_EXISTS: "roleExists" }, { kind: "addRole", name: checkedName("role", name) });
     }),
     call(["RoleGet", "role/get"], RoleRequest, RoleGetResponse, async ({ role }, { context }) => {
@@ -192,7 +192,7 @@ function roles(): readonly Rpc[] {
       if (name !== rootName) return change(context, missing, { kind: "deleteRole", name });
       const { enabled, users } = await newestRules(clusterCallOf(context));
       if (enabled) throw etcdError("invalidManagement");
-      // It exists always: what is left of its deletion is that nobody has it any more.
+      // The role root always exists, so deleting it only revokes it from all users.
       const holders = [...users.values()].filter(({ roles }) => roles.includes(rootName));
       return change(
         context,
@@ -207,7 +207,7 @@ function roles(): readonly Rpc[] {
       async ({ name, perm }, { context }) => {
         const right = perm === null ? null : rightOf(perm, context.service.space);
         if (right === null) throw etcdError("permissionNotGiven");
-        if (name === rootName) return { header: headerOf(context) }; // it may do everything
+        if (name === rootName) return { header: headerOf(context) }; // root already has all permissions
         return change(context, missing, {
           kind: "allow",
           name,
@@ -235,7 +235,7 @@ async function change(
   return { header: headerOf(context) };
 }
 
-/** Runs `work`, whose errors have these names at etcd. */
+/** Runs `work`, and translates its errors to the etcd errors in `names`. */
 async function named<T>(names: Names, work: () => Promise<T>): Promise<T> {
   try {
     return await work();
@@ -251,7 +251,10 @@ export function rightOf(permission: Permission, space: string): Right | null {
   return access === undefined ? null : { space, access, ...rangeOf(permission) };
 }
 
-/** The keys of a permission: `\0` as its end stands for all that follow, and as its start for the first. Without an end it is of one key. */
+/**
+ * The key range of a permission. `\0` means unbounded, as the start or as the end. Without an end, the range is one
+ * key.
+ */
 function rangeOf({ key, range_end: end }: Pick<Permission, "key" | "range_end">): KeyRange {
   const isOpen = end.length === 1 && end[0] === 0;
   if (end.length > 0) return { start: key.length === 1 && key[0] === 0 ? noBytes : key, end: isOpen ? null : end };

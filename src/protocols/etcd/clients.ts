@@ -1,4 +1,4 @@
-/** Who calls, and about which space: clients that show the same share what was found out about them, and their requests. */
+/** Resolves the user and space of a call. Clients with equal credentials share their identity and request batches. */
 import type { CallHead } from "../../net/http2/mod.ts";
 import { Caller, stranger } from "../../service/access/caller.ts";
 import type { ServiceContext } from "../../service/context.ts";
@@ -10,7 +10,7 @@ import { StoreAccess, requestTimeoutMs } from "./store_access.ts";
 import { ChangeFeed } from "../../service/watch/change_feed.ts";
 import { ownCaller } from "../../service/access/access.ts";
 
-/** So many clients are remembered; the one that was seen first goes. */
+/** The size of the client cache. The oldest entry is evicted first. */
 const clientsMax = 10_000;
 /** Longer than any token that a node issues. Any client can send a token, so longer ones must not fill the cache. */
 const cachedTokenLengthMax = 512;
@@ -22,13 +22,13 @@ const spaceHeader = "proa-space";
 type PortState = Pick<EtcdContext, "settings" | "level">;
 
 export class Clients {
-  /** Those of each space, by its group. */
+  /** The state of each space, by group. */
   private readonly spaces = new Map<number, ClientsOfSpace>();
 
   constructor(
     private readonly cluster: ServiceContext,
     private readonly port: PortState,
-    /** The space of calls that name none. */
+    /** The default space of calls. */
     private readonly usualSpace: string = defaultSpace,
   ) {
     cluster.node.onChange(() => {
@@ -39,7 +39,7 @@ export class Clients {
     });
   }
 
-  /** What a client may use. Throws where there is no such space. */
+  /** The context of a call. Throws if the space does not exist. */
   readonly contextOf = (call: CallHead): EtcdContext => {
     const name = call.metadata(spaceHeader) ?? this.usualSpace;
     const { cluster, spaces } = this;
@@ -61,7 +61,7 @@ class ClientsOfSpace {
   private readonly acknowledged = { revision: 0 };
   /** Used while this node does not host the space. One long poll serves all watches. */
   private readonly remoteFeed: ChangeFeed;
-  /** Of the group; null where this node does not host it, and knows only what others say. */
+  /** The group's term; null if this node does not host the group, and has only other nodes' reports. */
   private term: number | null = null;
 
   constructor(
@@ -82,7 +82,7 @@ class ClientsOfSpace {
     this.term = node.hosts(group) ? node.view(group).term : null;
   }
 
-  /** A token stands in `token` over gRPC, and in `authorization` over HTTP/1.1, without a scheme. */
+  /** A token is sent in `token` over gRPC, and in `authorization` over HTTP/1.1, without a scheme. */
   contextOf(call: CallHead): EtcdContext {
     if (this.isAnonymous) return this.open;
     const { client } = call;

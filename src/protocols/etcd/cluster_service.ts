@@ -1,4 +1,4 @@
-/** The Cluster service of etcd: the members, and how they change. */
+/** The Cluster service of etcd: lists and changes members. */
 import { ProaError } from "../../lib/errors.ts";
 import type { MembershipRequest } from "../../node/mod.ts";
 import type { MemberRecord } from "../../service/cluster/member_record.ts";
@@ -27,7 +27,7 @@ import { newestRecords } from "../../service/cluster/records.ts";
 import { auditChange } from "../../service/access/audit.ts";
 
 const idMax = 0xffff_ffff;
-/** Members have nothing to do with the revision of a store, so that their answers name none. */
+/** Membership is independent of the store's revision, so these responses carry no revision. */
 const noRevision = 0;
 
 export function clusterService(members: Members): readonly Rpc[] {

@@ -1,4 +1,4 @@
-/** Commands and queries as the services put them together, and what comes back. */
+/** Builds the commands and queries of the etcd services, and reads their results. */
 import { ByteReader } from "../../lib/byte_reader.ts";
 import { ByteWriter } from "../../lib/byte_writer.ts";
 import { ProaError } from "../../lib/errors.ts";
@@ -19,16 +19,16 @@ import { noBytes } from "./key_values.ts";
 import type { Consistency } from "../../node/mod.ts";
 import type { StoreAccess } from "./store_access.ts";
 
-/** A key that stands for any: some questions are about the store, and a query needs a key. */
+/** A placeholder key for queries about the whole store, because every query needs a key. */
 const anyKey = Uint8Array.of(0);
 
-/** The result of a command that was carried out; throws the error of one that was not. */
+/** Returns the result of a successful command. Throws the error of a failed command. */
 export function done(result: CommandResult): CommandResult {
   if (result.status === "ok") return result;
   throw leaseError("write", result) ?? new ProaError("INTERNAL", `Cannot write: the store returned ${result.status}`);
 }
 
-/** What `append` writes, in bytes of its own. */
+/** The output of `append`, in a separate buffer. */
 export function written(append: (writer: ByteWriter) => void): Uint8Array {
   const writer = new ByteWriter();
   append(writer);
@@ -39,13 +39,13 @@ export async function readKey(store: StoreAccess, key: Uint8Array): Promise<GetA
   return readGetAnswer(await store.read((writer) => writeGet(writer, key), 1));
 }
 
-/** The revision of the store, with every write that was acknowledged before. It needs no right: the range that is asked for has no keys. */
+/** The store's revision, including all acknowledged writes. Needs no permission, because the queried range is empty. */
 export async function newestRevision(store: StoreAccess, consistency?: Consistency): Promise<number> {
   const nothing = { start: anyKey, end: anyKey, limit: 1, keysOnly: true };
   return readRangeAnswer(await store.read((writer) => writeRange(writer, nothing), 1, consistency)).revision;
 }
 
-/** Below it nothing can be read. */
+/** The oldest readable revision. */
 export async function compactedRevision(store: StoreAccess, consistency: Consistency): Promise<number> {
   return readHistoryAnswer(await store.read(writeCompactionQuery, 1, consistency)).compactedRevision;
 }
@@ -57,7 +57,7 @@ export function writeCompactionQuery(writer: ByteWriter): void {
 
 export interface BranchOutcome {
   readonly revision: number;
-  /** To the queries of the branch, in their order; undefined for one that was too long. */
+  /** The responses to the branch's queries, in order; undefined for a response that was too large. */
   readonly answers: readonly (ByteReader | undefined)[];
   readonly deleted: number;
 }

@@ -1,4 +1,4 @@
-/** What the services of etcd share: the store, the node, and the header of every answer. */
+/** The state that the etcd services share: the store, the node, and the response header. */
 import type { NodeService } from "../../node/mod.ts";
 import type { Caller } from "../../service/access/caller.ts";
 import type { Call } from "../../service/call.ts";
@@ -10,16 +10,16 @@ import type { ResponseHeader } from "./proto/kv_messages.ts";
 import type { Id } from "./proto/schema.ts";
 import { requestTimeoutMs, type StoreAccess } from "./store_access.ts";
 
-/** Answers once there are changes, or the time is up. Returns how to stop waiting. */
+/** Responds when there are changes, or at the timeout. Returns a function that cancels the poll. */
 export type Poll = ServiceContext["watches"]["poll"];
 
 export interface EtcdContext {
-  /** The client, in whose name all is asked. */
+  /** The client on whose behalf all requests run. */
   readonly user: Caller;
   readonly store: StoreAccess;
-  /** What the service port serves with, for the space that the call is about. This node may not host that. */
+  /** The service context for the space of the call. This node may not host that space. */
   readonly service: ServiceContext;
-  /** The same for what is about the whole cluster: members and users. */
+  /** The service context for cluster-wide requests: members and users. */
   readonly cluster: ServiceContext;
   /** Waits for changes in the space. */
   readonly poll: Poll;
@@ -27,15 +27,15 @@ export interface EtcdContext {
   readonly feed: () => ChangeFeed;
   readonly settings: EtcdSettings;
   readonly level: FeatureLevel;
-  /** The term that this node is in. */
+  /** This node's current term. */
   readonly term: number;
-  /** The id of the cluster as etcd has it: the first half of ours. */
+  /** The etcd cluster id: the first half of proa's cluster id. */
   readonly clusterId: Id;
-  /** The same for one stream, whose client stays known while it is open: see `keepKnown`. */
+  /** The context for one stream, whose client stays authenticated while it is open; see `keepKnown`. */
   readonly ofStream: () => EtcdContext;
 }
 
-/** The header of an answer; without a revision: with that of this node. */
+/** A response header. `revision` defaults to this node's revision. */
 export function headerOf(context: EtcdContext, revision?: number): ResponseHeader {
   const { node, router, group } = context.service;
   const view = router.viewOf(group);

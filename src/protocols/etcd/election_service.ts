@@ -1,4 +1,4 @@
-/** The Election service of etcd, together with those of its clients that hold elections by keys themselves. */
+/** The Election service of etcd. It interoperates with clients that run elections directly on keys. */
 import { detach } from "../../net/http/failure_boundary.ts";
 import { successor } from "../../lib/key_order.ts";
 import { readTxnResult, writeDelete, writePut, writeTxn } from "../../wire/mod.ts";
@@ -98,7 +98,7 @@ function electionError(reason: string): EtcdError {
   return new EtcdError(grpcCodes.unknown, `election: ${reason}`);
 }
 
-/** Puts the value of a contender, or deletes its key, if that is still the one that it was given; returns the revision, or null if it is not. */
+/** Updates or deletes a candidate's key, unless the key was deleted or recreated. Returns the revision, or null. */
 async function writeAsLeader(
   { store }: EtcdContext,
   { key, rev, lease }: LeaderKey,
@@ -115,7 +115,7 @@ async function writeAsLeader(
 
 type LeaderSink = Sink<Partial<MessageOf<typeof LeaderResponse>>>;
 
-/** Sends each leader, and each value that it proclaims, the present one first. */
+/** Streams each leader and each value that it proclaims, starting with the current value. */
 async function observe(
   context: EtcdContext,
   name: Uint8Array,
@@ -142,7 +142,7 @@ async function observe(
   }
 }
 
-/** Sends what a leader proclaims, until its key is deleted. */
+/** Streams a leader's proclamations until its key is deleted. */
 async function follow(
   context: EtcdContext,
   key: Uint8Array,

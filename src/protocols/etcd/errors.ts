@@ -1,4 +1,4 @@
-/** The errors of etcd, which clients tell apart by their codes and exact texts, and which of them stands for which of ours. */
+/** etcd's errors, which clients match by code and exact text, and the mapping from proa's errors. */
 import type { Caller } from "../../service/access/caller.ts";
 import { CorruptError, type ErrorCode, ProaError } from "../../lib/errors.ts";
 import { grpcCodes, type GrpcStatus } from "../../net/http2/mod.ts";
@@ -7,7 +7,7 @@ import { OutOfServiceError } from "../../service/alarms.ts";
 import { TooManyFieldsError } from "./proto/binary.ts";
 import { TxnRequest } from "./proto/kv_messages.ts";
 
-/** An error as a client of etcd gets it. */
+/** An error in the form that etcd clients receive. */
 export class EtcdError extends Error implements GrpcStatus {
   override readonly name = "EtcdError";
   constructor(
@@ -20,7 +20,7 @@ export class EtcdError extends Error implements GrpcStatus {
 
 const { invalidArgument, notFound, failedPrecondition, outOfRange, resourceExhausted, unavailable } = grpcCodes;
 
-/** Their codes and texts, without what all begin with. */
+/** The code and text of each error, without the common prefix. */
 const texts = {
   noSpace: [resourceExhausted, "mvcc: database space exceeded"],
   corrupt: [grpcCodes.dataLoss, "corrupt cluster"],
@@ -79,12 +79,12 @@ export function etcdError(name: EtcdErrorName): EtcdError {
   return new EtcdError(code, `etcdserver: ${text}`);
 }
 
-/** For what etcd has no word. */
+/** For errors that have no equivalent in etcd. */
 export function etcdNotFound(reason: string): EtcdError {
   return new EtcdError(notFound, `etcdserver: ${reason}`);
 }
 
-/** What our errors are called there. */
+/** The etcd error for each proa error code. */
 const namesOfCodes: Partial<Record<ErrorCode, EtcdErrorName>> = {
   COMPACTED: "compacted",
   FUTURE_REVISION: "futureRevision",
@@ -105,7 +105,7 @@ const namesOfCodes: Partial<Record<ErrorCode, EtcdErrorName>> = {
   REMOVED: "stopped",
 };
 
-/** The status that ends a call of `user` with `error`; null for a bug, which no client should see as an answer. */
+/** The status for a call of `user` that failed with `error`; null for a bug, whose details no client should see. */
 export function statusOfError(error: unknown, user?: Caller): GrpcStatus | null {
   if (error instanceof EtcdError) return error;
   if (error instanceof OutOfServiceError) return etcdError("corrupt");

@@ -1,4 +1,4 @@
-/** The two calls that clients make most, a plain put and a get of one key, without the general way through messages as objects. */
+/** Fast paths for the two most frequent calls, a plain put and a single-key get. They skip decoding into objects. */
 import type { ByteWriter } from "../../lib/byte_writer.ts";
 import { CorruptError, ProaError } from "../../lib/errors.ts";
 import { aliasedIdMin, type KeyState, leaseError, readGetAnswer, writeGet, writePut } from "../../wire/mod.ts";
@@ -14,13 +14,13 @@ import { writeItem, writeNumber } from "./proto/stored_key_value.ts";
 import { fitsQuota, fitsRequestSize } from "./request_size.ts";
 import type { FastCall, Reply } from "./rpc.ts";
 
-/** Where the first fields of a message lie, if it has only those. */
+/** The first fields of a message that has no other fields. */
 interface Parts {
   readonly key: Uint8Array;
   readonly value: Uint8Array;
 }
 
-/** A message of field 1, or of fields 1 and 2, in bytes, and nothing else; null for any other. */
+/** Parses a message that has only bytes field 1, or bytes fields 1 and 2. Returns null for any other message. */
 function plainParts(message: Uint8Array, fieldsMax: 1 | 2): Parts | null {
   const key = fieldAt(message, 0, 1);
   if (key === null || key.length === 0) return null;
@@ -43,7 +43,7 @@ function fieldAt(message: Uint8Array, start: number, number: number): Uint8Array
   return null;
 }
 
-/** Returns false, and does nothing, for a put that says more than key and value. */
+/** Returns false, and does nothing, for a put with any field besides key and value. */
 export function fastPut(): FastCall {
   const header = headerWriter();
   return (message, call, context) => {
@@ -67,21 +67,21 @@ export function fastPut(): FastCall {
   };
 }
 
-/** How a get ends that any node may answer from what it has: `serializable`, field 7, is true. */
+/** The suffix of a get that any node may serve locally: field 7, `serializable`, is true. */
 const serializable = [0x38, 1] as const;
 
-/** The message without that end, if it has it. */
+/** The message without the `serializable` suffix, if it has that suffix. */
 function withoutSerializable(message: Uint8Array): Uint8Array {
   const at = message.length - serializable.length;
   return message[at] === serializable[0] && message[at + 1] === serializable[1] ? message.subarray(0, at) : message;
 }
 
-/** The same for a get of one key, as it is now or as this node has it. */
+/** The fast path for a linearizable or serializable get of one key. */
 export function fastRange(): FastCall {
   const header = headerWriter();
   return (message, call, context) => {
     const { store, term } = context;
-    // A key may end like that, too: then only the whole message is one.
+    // A key can end with the same bytes, so the whole message is tried first.
     const whole = plainParts(message, 1);
     const get = whole ?? plainParts(withoutSerializable(message), 1);
     if (get === null) return false;
@@ -128,7 +128,7 @@ function fail(call: Reply, { user }: EtcdContext, error: unknown): void {
   call.end(statusOfError(error, user) ?? undefined);
 }
 
-/** The key as the only one of a range: fields `kvs` and `count`. */
+/** Writes the key as a range result with one entry: the fields `kvs` and `count`. */
 function writeOnly(writer: ByteWriter, key: Uint8Array, state: KeyState): void {
   const { createRevision, modRevision, version, lease, value } = state;
   const stored = {
@@ -144,7 +144,7 @@ function writeOnly(writer: ByteWriter, key: Uint8Array, state: KeyState): void {
   writeNumber(writer, 0x20, 1);
 }
 
-/** Writes the header of an answer. What stands around its revision is the same in most. */
+/** Writes a response header. The bytes around the revision rarely change. */
 function headerWriter(): (writer: ByteWriter, context: EtcdContext, revision: number) => void {
   let ids: Uint8Array | null = null;
   let around = { start: noBytes, end: noBytes, term: -1, revisionBytes: 0 };
@@ -161,7 +161,7 @@ function headerWriter(): (writer: ByteWriter, context: EtcdContext, revision: nu
   };
 }
 
-/** The parts of a header before its revision, which takes so many bytes, and after it. */
+/** The bytes of a header before and after a revision of the given encoded length. */
 function partsAround(
   ids: Uint8Array,
   term: number,

@@ -1,4 +1,4 @@
-/** The health service of gRPC, which etcd serves, too: balancers ask it. */
+/** The gRPC health service, which etcd also serves. Load balancers use it. */
 import { enumeration, message, string } from "./proto/schema.ts";
 import { type Rpc, unary } from "./rpc.ts";
 

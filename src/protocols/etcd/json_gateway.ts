@@ -31,7 +31,7 @@ const metadataPrefix = "grpc-metadata-";
 
 type StreamCall = Omit<RpcCall, "onGone">;
 
-/** Takes in the body of a request, within limits. */
+/** Receives a request body, subject to the limits. */
 export type ReceiveBody = (request: ServerRequest) => Promise<Uint8Array>;
 
 export class JsonGateway {
@@ -50,7 +50,7 @@ export class JsonGateway {
     for (const rpc of rpcs) for (const path of rpc.http) this.rpcs.set(path, rpc);
   }
 
-  /** Answers a call; null where `path` is none. */
+  /** Serves a call. Returns null if `path` is not a call. */
   async answer(request: ServerRequest, path: string): Promise<ServerResponse | null> {
     const rpc = this.rpcs.get(path.replace(/^\/v3(?:alpha|beta)\//, "/v3/"));
     if (rpc === undefined) return null;
@@ -116,7 +116,7 @@ export function errorAnswer({ code, message }: GrpcStatus): ServerResponse {
   return new ServerResponse(JSON.stringify({ error: message, message, code }), { status, headers: json });
 }
 
-/** `allow`: what there is instead. */
+/** `allow` lists the supported methods. */
 export function wrongMethod(allow: string): ServerResponse {
   const headers = { "content-type": "text/plain; charset=utf-8", allow };
   return new ServerResponse("Method Not Allowed\n", { status: 405, headers });

@@ -1,4 +1,4 @@
-/** Keys, ranges and leases as both sides have them. */
+/** Converts keys, ranges and leases between etcd's and proa's representations. */
 import { successor } from "../../lib/key_order.ts";
 import type { KeyRange, KeyState } from "../../wire/mod.ts";
 import { storedLeaseId } from "../../wire/mod.ts";
@@ -6,7 +6,10 @@ import { etcdError } from "./errors.ts";
 import type { KeyValue, PutRequest } from "./proto/kv_messages.ts";
 import type { Id } from "./proto/schema.ts";
 
-/** The range from `key` up to `end`: without an end the key alone, and with a zero byte as its end all that follow. Throws where there is no key. */
+/**
+ * The range from `key` up to `end`. An empty `end` selects only the key, and a zero byte selects all keys from `key`
+ * on. Throws if `key` is empty.
+ */
 export function rangeOf(key: Uint8Array, end: Uint8Array): KeyRange {
   if (key.length === 0) throw etcdError("emptyKey");
   if (end.length === 0) return { start: key, end: successor(key) };
@@ -35,14 +38,14 @@ export function leaseOf(id: Id): number {
   return storedLeaseId(id).id;
 }
 
-/** Throws what etcd says about a put that it would not begin. */
+/** Throws etcd's error for an invalid put. */
 export function checkPut({ key, value, lease, ignore_value, ignore_lease }: PutRequest): void {
   if (key.length === 0) throw etcdError("emptyKey");
   if (ignore_value && value.length > 0) throw etcdError("valueProvided");
   if (ignore_lease && lease !== 0) throw etcdError("leaseProvided");
 }
 
-/** The key as a text, in which the order of bytes is that of characters. */
+/** The key as a string that sorts in byte order. */
 export function textOf(key: Uint8Array): string {
   return Buffer.from(key.buffer, key.byteOffset, key.length).toString("latin1");
 }

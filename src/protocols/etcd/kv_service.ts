@@ -95,7 +95,7 @@ async function answerRange(received: RangeRequest, call: RpcCall): Promise<Parti
 
 interface PutOutcome {
   readonly revision: number;
-  /** What the key was before, where that was asked for. */
+  /** The previous state of the key, if it was requested. */
   readonly previous: KeyValue | null;
 }
 
@@ -118,7 +118,7 @@ async function putKey(store: StoreAccess, request: PutRequest): Promise<PutOutco
   return { revision, previous: previous === null ? null : keyValueOf(key, previous) };
 }
 
-/** A put that keeps a part of what the key is: written on the condition that it still is that. */
+/** A put that keeps the key's value or lease. It is conditional on the key being unchanged since it was read. */
 async function putOver(store: StoreAccess, request: PutRequest): Promise<PutOutcome> {
   const { key, ignore_value, ignore_lease } = request;
   const leaseWanted = leaseOf(request.lease);
@@ -128,7 +128,7 @@ async function putOver(store: StoreAccess, request: PutRequest): Promise<PutOutc
     const value = ignore_value ? state.value : request.value;
     const lease = ignore_lease ? state.lease : leaseWanted;
     const result = await store.run((writer) => writePut(writer, { key, value, lease, ifRevision: state.modRevision }));
-    // A lease that ended takes the key along, so the next look at it decides.
+    // An expired lease deletes the key, so the next read decides the outcome.
     if (result.status === "preconditionFailed" || (ignore_lease && result.status === "leaseNotFound")) continue;
     return { revision: done(result).revision, previous: keyValueOf(key, state) };
   }
@@ -158,12 +158,12 @@ export async function deleteKeys(
   const found = answers[0] === undefined ? null : readRangeAnswer(answers[0]);
   if (found?.more === false)
     return { revision, deleted, previous: found.items.map((item) => keyValueOf(item.key, item.state)) };
-  // There were more than one answer holds: they are read as they were just before.
+  // The deleted keys did not fit into one response, so read them at the previous revision.
   const before = new RangeReader(store, "linearizable", revision - 1);
   return { revision, deleted, previous: (await before.items(range, { limit: null, keysOnly: false })).kvs };
 }
 
-/** Forgets what only revisions below `revision` show. Returns the revision of the store. */
+/** Discards the history before `revision`. Returns the store's revision. */
 async function compact(context: EtcdContext, revision: number): Promise<number> {
   const { store, level } = context;
   await ensureRoot(context);

@@ -1,25 +1,28 @@
-/** Answers over HTTP/1.1 that may take as long as a lock is held: they notice when their client is gone, which only what is written shows. */
+/**
+ * HTTP/1.1 responses that can wait as long as a lock is held. They detect a disconnected client, which requires a
+ * write.
+ */
 import { detach } from "../../net/http/failure_boundary.ts";
 import { ServerResponse } from "../../net/http/response.ts";
 import type { Clock } from "../../node/mod.ts";
 
-/** After so long an answer begins without a word. Milliseconds. */
+/** After this time the response starts without a result. Milliseconds. */
 const patienceMs = 250;
-/** How often it shows whether its client is still there. Milliseconds. */
+/** The interval of the writes that detect a disconnected client. Milliseconds. */
 const beatMs = 1000;
 
 const headers = { "content-type": "application/json" };
 
 /**
- * The answer with the JSON `text`. Where that comes late there are blanks before it, which mean nothing in JSON, and an error can have no
- * status any more: it breaks the connection off. `leave` is called where the client is gone before that.
+ * Responds with the JSON `text`. A late result is preceded by white space, which JSON ignores. A late error aborts the
+ * connection, because the status was already sent. `leave` is called if the client disconnects first.
  */
 export async function lateAnswer(text: Promise<string>, clock: Clock, leave: () => void): Promise<ServerResponse> {
   if (await isSoon(text, clock)) return new ServerResponse(await text, { headers });
   const utf8 = new TextEncoder();
   let isOpen = true;
   let cancelBeat: () => void = () => undefined;
-  /** Returns whether the client is still to be answered. */
+  /** Returns whether the client still waits for the response. */
   const end = (): boolean => {
     const wasOpen = isOpen;
     isOpen = false;

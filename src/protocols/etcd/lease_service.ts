@@ -1,4 +1,4 @@
-/** The Lease service of etcd. Its leases are those of the store, with seconds in the place of milliseconds. */
+/** The Lease service of etcd. It uses the store's leases, with TTLs in seconds instead of milliseconds. */
 import {
   type LeaseAnswer,
   leasesPageMax,
@@ -35,10 +35,10 @@ import type { StoreAccess } from "./store_access.ts";
 import { KeepAlive } from "./keep_alive.ts";
 import { resolveLeaseIds } from "./lease_ids.ts";
 
-/** A shorter lease would end in an election: as with etcd, it becomes so long. Seconds. */
+/** As in etcd, shorter TTLs are raised to this value, because such a lease would expire during an election. Seconds. */
 const ttlMin = 2;
 const ttlMax = leaseTtlMsMax / 1000;
-/** What etcd calls too much. Seconds. */
+/** etcd rejects a TTL above this value. Seconds. */
 const ttlRefused = 9_000_000_000;
 
 export function leaseService(): readonly Rpc[] {
@@ -87,7 +87,7 @@ export function leaseService(): readonly Rpc[] {
   ];
 }
 
-/** The number of a lease that a client names; throws for one that cannot exist. */
+/** The stored ID of a lease that a client names. Throws for an ID that cannot exist. */
 function existing(id: Id): number {
   const number = leaseOf(id);
   if (number === 0) throw etcdError("leaseNotFound");

@@ -34,7 +34,7 @@ export function lockService(): readonly Rpc[] {
   ];
 }
 
-/** The lease of a contender ended while it waited, and its key with it. */
+/** A contender's lease expired while it waited, which deleted its key. */
 export function sessionExpired(): EtcdError {
   return new EtcdError(grpcCodes.unknown, "mutex: session is expired");
 }

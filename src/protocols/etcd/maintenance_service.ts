@@ -1,4 +1,4 @@
-/** The Maintenance service of etcd, as far as a store in memory needs any. */
+/** The parts of etcd's Maintenance service that apply to an in-memory store. */
 import type { NodeMetrics } from "../../node/mod.ts";
 import { createHash } from "node:crypto";
 import { ByteWriter } from "../../lib/byte_writer.ts";
@@ -36,7 +36,7 @@ import { ProaError } from "../../lib/errors.ts";
 import { transferLeadership } from "../../service/cluster/leadership.ts";
 import { alarmRpc, alarmText, etcdAlarms } from "./alarms.ts";
 
-/** The version of etcd whose API this is: clients ask for it before they use what is newer. */
+/** The etcd version whose API is implemented. Clients check it before they use newer features. */
 export const etcdVersion = "3.6.5";
 /** The cluster and storage versions have no patch level. */
 export const etcdClusterVersion = "3.6.0";
@@ -44,7 +44,7 @@ export const etcdClusterVersion = "3.6.0";
 /** The reported size of an empty store. etcdctl divides by the size. Bytes. */
 const sizeMin = 4096;
 
-/** While the client has so much unread, the snapshot waits. Bytes. */
+/** The snapshot pauses while the client has this much unread output. Bytes. */
 const unreadBytesMax = 1024 * 1024;
 
 export function maintenanceService(compactions: Compactions): readonly Rpc[] {
@@ -56,7 +56,7 @@ export function maintenanceService(compactions: Compactions): readonly Rpc[] {
       async (_, { context }) => statusOf(context),
     ),
     alarmRpc,
-    // Memory of deleted values is used again at once, and the log gives its pages back as it is compacted.
+    // The memory of deleted values is reused at once, and the log releases its pages during compaction.
     unary(
       ["/etcdserverpb.Maintenance/Defragment", "/v3/maintenance/defragment"],
       DefragmentRequest,
@@ -190,7 +190,7 @@ async function hashAt(
   return { revision, hash, hash_revision: at, compact_revision: compacted > 1 ? compacted : -1 };
 }
 
-/** Sends the store as the file that `proa snapshot restore` takes, in the form in which tools of etcd keep one. */
+/** Streams the store as a file for `proa snapshot restore`, in the form that etcd's tools expect when saving it. */
 class SnapshotSender implements StreamReceiver<unknown> {
   private isGone = false;
   private wake: (() => void) | null = null;
@@ -209,7 +209,7 @@ class SnapshotSender implements StreamReceiver<unknown> {
   }
 
   ended(): void {
-    // The one request says it all.
+    // Further messages carry no information.
   }
 
   drained(): void {
@@ -222,7 +222,7 @@ class SnapshotSender implements StreamReceiver<unknown> {
   }
 
   private async run(): Promise<void> {
-    await ensureRoot(this.context); // it holds the digests of all passwords
+    await ensureRoot(this.context); // a snapshot contains all password digests
     const { node, group, space } = this.context.service;
     if (!node.hosts(group))
       throw new EtcdError(grpcCodes.unavailable, `etcdserver: this node does not host the space ${space}`);
@@ -238,7 +238,7 @@ class SnapshotSender implements StreamReceiver<unknown> {
     };
     const stream = snapshot.stream().getReader();
     for (let next = await stream.read(); !next.done; next = await stream.read()) {
-      send(next.value, 1); // nobody knows how much there is
+      send(next.value, 1); // the total size is unknown
       while (this.sink.unreadBytes > unreadBytesMax && !this.gone) await this.room();
       if (this.gone) return stream.cancel();
     }

@@ -1,4 +1,4 @@
-/** The API of etcd on a port of its own. Only nodes that are asked for it load this. */
+/** The etcd API, on a separate port. Loaded only by nodes that enable it. */
 export { etcdVersion } from "./maintenance_service.ts";
 export { type EtcdListener, type EtcdServer, type EtcdServerOptions, startEtcdServer } from "./server.ts";
 export { AuthenticateRequest, AuthenticateResponse } from "./proto/auth_messages.ts";

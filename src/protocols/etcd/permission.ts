@@ -1,10 +1,10 @@
-/** What needs more than rights on keys: asked before anything is done. */
+/** Authorization beyond permissions on keys. It is checked before a call has any effect. */
 import type { ProaError } from "../../lib/errors.ts";
 import { authorize, deny } from "../../service/call.ts";
 import type { ChangesQuery } from "../../wire/mod.ts";
 import { callOf, type EtcdContext } from "./context.ts";
 
-/** Throws UNAUTHORIZED or FORBIDDEN for a client that lacks the role root, where the cluster has users. */
+/** If authentication is enabled, throws UNAUTHORIZED or FORBIDDEN unless the client has the role root. */
 export function ensureRoot(context: EtcdContext): Promise<void> {
   return authorize(callOf(context), "root");
 }
@@ -15,8 +15,8 @@ export function ensureUser(context: EtcdContext): Promise<void> {
 }
 
 /**
- * A client that has proved who it is stays known for as long as its stream is open, as with etcd: clients take the end of a stream because
- * their token has ended for an error. A new password, and the end of the user, still end it.
+ * As in etcd, a client stays authenticated while its stream is open, because clients treat a stream that ends on token
+ * expiry as an error. Changing the password or deleting the user still ends the stream.
  */
 export function keepKnown({ user }: EtcdContext): void {
   const { identity } = user;

@@ -1,4 +1,4 @@
-/** What the port answers to a plain `GET`, beside the calls of the API: what balancers, scripts and Prometheus ask etcd for. */
+/** The plain `GET` paths of the etcd port, which load balancers, scripts and Prometheus use. */
 import { ProaError } from "../../lib/errors.ts";
 import { ServerResponse } from "../../net/http/response.ts";
 import type { ServerRequest } from "../../net/http/types.ts";

@@ -1,6 +1,6 @@
 /**
- * What locks and elections have in common, as clients of etcd do it themselves: each contender has a key under a name, on its lease, and
- * the oldest of these keys has its turn.
+ * The queue behind locks and elections, as etcd's client libraries implement it. Each contender has a key under a
+ * common prefix, attached to its lease, and the oldest key is the holder.
  */
 import { grpcCodes } from "../../net/http2/mod.ts";
 import { ByteReader } from "../../lib/byte_reader.ts";
@@ -29,14 +29,14 @@ import { RangeReader } from "./ranges.ts";
 import { type Handle, unary, type UnaryRpc } from "./rpc.ts";
 import type { StoreAccess } from "./store_access.ts";
 
-/** How long the lease of a contender lasts that brings none, as with etcd. Seconds. */
+/** The lease TTL for a contender that supplies no lease, as in etcd. Seconds. */
 const ttl = 60;
-/** How long one wait for a change lasts, at most. Milliseconds. */
+/** The timeout of one poll for changes. Milliseconds. */
 const waitMs = 60_000;
 
 /**
- * A call with one message each way. In etcd these services are clients of the others: an error that they get has the code UNKNOWN when they
- * pass it on, and its text.
+ * A unary call. In etcd these services are clients of the other services, so an error keeps its text but gets the code
+ * UNKNOWN.
  */
 export function queueCall<Q extends Fields, S extends Fields>(
   paths: readonly [string, ...string[]],
@@ -58,7 +58,7 @@ export function passedOn(error: unknown, { user }: EtcdContext): unknown {
   return status === null ? error : new EtcdError(grpcCodes.unknown, status.message);
 }
 
-/** Whether the client of a call is still there. To be made before anything is waited for. */
+/** Tracks whether the client of a call is still connected. Must be created before the first await. */
 export class Presence {
   isGone = false;
   private wake: () => void = () => undefined;
@@ -68,7 +68,7 @@ export class Presence {
     this.wake();
   };
 
-  /** The next changes of a range after `revision`; null where the client leaves, or nothing happens for long. */
+  /** The next changes in a range after `revision`; null if the client disconnects or the poll times out. */
   changes({ poll, user: caller }: EtcdContext, range: KeyRange, revision: number): Promise<ChangesAnswer | null> {
     if (this.isGone) return Promise.resolve(null);
     const from = { revision: revision + 1, skip: 0 };
@@ -92,13 +92,16 @@ export interface Place {
   /** The revision that created it. */
   readonly revision: number;
   readonly lease: Id;
-  /** What it held before; null where it is new. */
+  /** The previous value of the key; null if the key is new. */
   readonly valueBefore: Uint8Array | null;
-  /** That of the store when the place was taken, or found. */
+  /** The store's revision when the key was created or found. */
   readonly storeRevision: number;
 }
 
-/** Takes the last place in the queue. A lease has one place in each, which it keeps; a client without a lease gets one. */
+/**
+ * Joins the end of the queue. A lease has one position in each queue, and keeps it. A client without a lease gets a new
+ * lease.
+ */
 export async function enqueue(
   context: EtcdContext,
   name: Uint8Array,
@@ -131,8 +134,8 @@ export async function enqueue(
 }
 
 /**
- * Resolves once every older key of the queue is gone: true. False where the client leaves before that, or its key is lost; the key is
- * deleted then.
+ * Resolves to true once all older keys in the queue are deleted. If the client disconnects first or loses its key,
+ * deletes the key and resolves to false.
  */
 export async function waitForTurn(
   context: EtcdContext,
@@ -159,11 +162,12 @@ async function changesOf(
   try {
     await presence.changes(context, { start: key, end: successor(key) }, revision);
   } catch (error) {
-    if (!(error instanceof ProaError) || error.code !== "COMPACTED") throw error; // else the next look tells
+    // After a compaction, the next read decides.
+    if (!(error instanceof ProaError) || error.code !== "COMPACTED") throw error;
   }
 }
 
-/** All keys of a queue, the oldest first, and the revision at which they are that. */
+/** All keys of a queue, oldest first, and the revision at which they were read. */
 export async function contenders(
   store: StoreAccess,
   name: Uint8Array,

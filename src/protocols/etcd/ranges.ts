@@ -1,4 +1,4 @@
-/** How ranges are read as etcd has them: sorted, filtered, counted, and whole, however many pages that takes. */
+/** Reads ranges with etcd's semantics: sorted, filtered, counted, and complete, across any number of pages. */
 import type { ByteWriter } from "../../lib/byte_writer.ts";
 import { successor } from "../../lib/key_order.ts";
 import type { KeyRange, RangeItem } from "../../wire/mod.ts";
@@ -12,12 +12,12 @@ import type { StoreAccess } from "./store_access.ts";
 
 /** The revisions and framing of one key in a response, approximately. */
 const keyOverheadBytes = 32;
-/** How many values are asked for at once when the keys are known. */
+/** How many values are fetched at once when the keys are known. */
 const valuesAtOnce = 32;
 
 export type FoundRange = Omit<RangeResponse, "header"> & { readonly revision: number };
 
-/** Throws what etcd says about a request that it would not begin. */
+/** Throws etcd's error for an invalid range request. */
 export function checkRange(request: RangeRequest): void {
   if (request.key.length === 0) throw etcdError("emptyKey");
   if (request.sort_order >= sortOrders.length || request.sort_target >= sortTargets.length)
@@ -43,7 +43,7 @@ export async function readRange(store: StoreAccess, request: RangeRequest): Prom
   return chosen(request, range, reader);
 }
 
-/** Reads all keys to choose among them, and values only of those that are chosen where that is less. */
+/** Reads all keys to select among them. Fetches only the selected values if that reads less data. */
 async function chosen(request: RangeRequest, range: KeyRange, reader: RangeReader): Promise<FoundRange> {
   const byValue = sortTargets[request.sort_target] === "VALUE";
   const valuesLater = request.limit > 0 && !request.keys_only && !byValue;
@@ -53,7 +53,7 @@ async function chosen(request: RangeRequest, range: KeyRange, reader: RangeReade
   return { revision: reader.revision, kvs: shown, more, count: all.kvs.length };
 }
 
-/** Those of all keys of a range, in their order, that a request wants, in its order. */
+/** Filters and sorts the keys of a range, which are given in key order, as the request specifies. */
 export function choose(
   all: readonly KeyValue[],
   request: RangeRequest,
@@ -69,7 +69,7 @@ export function choose(
   return { kvs: request.keys_only ? limited.map((kv) => ({ ...kv, value: new Uint8Array(0) })) : limited, more };
 }
 
-/** As etcd does it, where a request names what to sort by, and no order: of the first keys, and one more, those that are least by it. */
+/** As in etcd, a request with a sort target but no sort order sorts only the first `limit` + 1 keys. */
 function isCutFirst({ sort_order: order, sort_target: target, limit }: RangeRequest): boolean {
   return limit > 0 && sortOrders[order] === "NONE" && sortTargets[target] !== "KEY";
 }
@@ -112,9 +112,9 @@ const comparisons: Readonly<Record<(typeof sortTargets)[number], (a: KeyValue, b
   VALUE: (a, b) => Buffer.compare(a.value, b.value),
 };
 
-/** Reads everything as it was at one revision: the one that was asked for, or that of the first answer. */
+/** Reads everything at one revision: the requested revision, or that of the first response. */
 export class RangeReader {
-  /** Of the store, at the first answer. */
+  /** The store's revision at the first response. */
   revision = 0;
 
   constructor(
@@ -140,7 +140,7 @@ export class RangeReader {
     return { kvs, more: hasMore };
   }
 
-  /** The same in parts, each of which says whether others follow in the range. */
+  /** Reads the range in pages. Each page reports whether more pages follow. */
   async *pages(
     range: KeyRange,
     { limit, keysOnly }: { readonly limit: number | null; readonly keysOnly: boolean },
@@ -202,7 +202,7 @@ export class RangeReader {
     return this.store.read(append, count, this.consistency);
   }
 
-  /** What follows is read at the revision of the first answer. */
+  /** Pins later reads to the revision of the first response. */
   private seen(revision: number): void {
     if (this.revision === 0) this.revision = revision;
     this.at ??= revision;

@@ -39,7 +39,7 @@ export function checkQuota(context: EtcdContext, request: PutRequest | TxnReques
   if (context.settings.quotaBytes > 0 && !fitsQuota(context, bytesPutBy(request))) throw etcdError("noSpace");
 }
 
-/** A transaction counts with the larger of its branches. */
+/** The quota check uses the larger of a transaction's two branches. */
 function bytesPutBy(request: PutRequest | TxnRequest | null): number {
   if (request === null) return 0;
   if ("key" in request) return request.key.length + request.value.length;

@@ -1,4 +1,6 @@
-/** One call of the API, described once, and how gRPC reaches it; the JSON gateway does the same for HTTP/1.1. */
+/**
+ * Describes each call of the API once, and serves it over gRPC. The JSON gateway serves the same calls over HTTP/1.1.
+ */
 import { reportInternalError } from "../../net/http/failure_boundary.ts";
 import {
   type CallHead,
@@ -16,19 +18,19 @@ import type { Fields, MessageOf, MessageType } from "./proto/schema.ts";
 import { written } from "./commands.ts";
 import { fieldsMaxOf } from "./request_size.ts";
 
-/** What a call comes with besides its messages. */
+/** The properties of a call besides its messages. */
 export interface RpcCall {
-  /** The store and all else, as its client may use them. */
+  /** The store and services, bound to the client's identity. */
   readonly context: EtcdContext;
-  /** A header of its request, by its name in small letters; null without it. */
+  /** A request header, by its lowercase name; null if it is absent. */
   readonly metadata: (name: string) => string | null;
-  /** Called at most once, when the client gives up or is gone before the call has ended. */
+  /** Called at most once, if the client cancels or disconnects before the call ends. */
   readonly onGone: (listener: () => void) => void;
   /** Responds with a message in protobuf form, in place of the handler's result. Only unary gRPC calls have this. */
   readonly respondFrom?: (source: MessageSource) => void;
 }
 
-/** A call with one message each way. */
+/** A unary call. */
 export interface UnaryRpc {
   readonly kind: "unary";
   /** `/package.Service/Method`. */
@@ -38,23 +40,23 @@ export interface UnaryRpc {
   readonly request: MessageType<Fields>;
   readonly response: MessageType<Fields>;
   readonly handle: (request: Record<string, unknown>, call: RpcCall) => Promise<Record<string, unknown>>;
-  /** A shorter way for gRPC, where the general one takes too long. */
+  /** A fast path for gRPC, for calls where the general path is too slow. */
   readonly fast?: FastCall;
 }
 
-/** Returns false, and does nothing, for a message that it is not made for. */
+/** Returns false, and does nothing, for a message that the fast path does not support. */
 export type FastCall = (message: Uint8Array, call: Reply, context: EtcdContext) => boolean;
 
 /** Ends a unary gRPC call. */
 export type Reply = Pick<GrpcCall, "metadata" | "respond" | "end">;
 
-/** Where a call with many answers sends them. */
+/** Receives the responses of a streaming call. */
 export interface Sink<S> {
   send(message: S): void;
   /** Sends a message that is already in protobuf form. Only gRPC streams have this. */
   readonly sendEncoded?: GrpcCall["send"];
   end(status?: GrpcStatus): void;
-  /** What the client has not taken. Bytes. */
+  /** The output that the client has not read yet. Bytes. */
   readonly unreadBytes: number;
 }
 
@@ -72,9 +74,9 @@ export interface StreamReceiver<Q> {
   message(request: Q): void;
   /** The client sends no more messages. */
   ended(): void;
-  /** There is room for more answers. */
+  /** More responses can be sent. */
   drained?(): void;
-  /** The client is gone. */
+  /** The client has cancelled or disconnected. */
   cancelled(): void;
 }
 
@@ -98,7 +100,7 @@ export type Handle<Q extends Fields, S extends Fields> = (
   call: RpcCall,
 ) => Promise<Partial<MessageOf<MessageType<S>>>>;
 
-/** `paths`: that of gRPC, and those of the JSON gateway. */
+/** `paths` has the gRPC path, followed by the paths of the JSON gateway. */
 export function unary<Q extends Fields, S extends Fields>(
   paths: readonly [string, ...string[]],
   request: MessageType<Q>,
@@ -122,7 +124,7 @@ export function streaming<Q extends Fields, S extends Fields>(
   return { kind: "stream", path, http, request, response, open: open };
 }
 
-/** What a client may use, by what it shows. */
+/** Resolves the context of a call from its credentials and metadata. */
 export type ContextOf = (call: CallHead) => EtcdContext;
 
 export function grpcMethodOf(rpc: Rpc, contextOf: ContextOf): GrpcMethod {
@@ -143,7 +145,7 @@ export function grpcMethodOf(rpc: Rpc, contextOf: ContextOf): GrpcMethod {
       };
 }
 
-/** Null where the call has ended with the reason why there is none. */
+/** Returns null after ending the call with an error status. */
 function contextOrEnd(call: CallHead & Pick<GrpcCall, "end">, contextOf: ContextOf): EtcdContext | null {
   try {
     return contextOf(call);
@@ -156,7 +158,7 @@ function contextOrEnd(call: CallHead & Pick<GrpcCall, "end">, contextOf: Context
 }
 
 const ignore = (): void => undefined;
-/** Takes what still comes on a stream that was refused. */
+/** Discards further messages on a rejected stream. */
 export const refusedStream = { message: ignore, ended: ignore, drained: ignore, cancelled: ignore };
 
 function runUnary(

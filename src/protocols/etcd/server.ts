@@ -66,10 +66,10 @@ interface Api {
 }
 
 export interface EtcdServerOptions extends EtcdListener {
-  /** What the service port serves with. */
+  /** The context of the service port. */
   readonly service: ServiceContext;
   readonly runtime: Pick<Runtime, "serve" | "listen">;
-  /** The space of calls that name none; left out: `default`. */
+  /** The space of calls that name no space. Default: `default`. */
   readonly space?: string;
   readonly settings?: EtcdOptions | undefined;
   /** Further listeners, besides the one that these options describe. */
@@ -155,7 +155,8 @@ function serve(
     methods: serves === "all" ? methods : new Map(),
     messageBytesMax,
     receivingBytesMax: service.limits.receivingBytesMax,
-    // Clients put addresses of many forms where a host belongs, and none of them is a browser: those say where they come from.
+    // The host is not checked, because gRPC clients send many address forms as the host. Browsers are recognized by
+    // `Origin`.
     admit: (call) =>
       refusalOf(
         admit(service, call.client, () => {
@@ -205,7 +206,7 @@ function rpcsOf(members: Members, traffic: Traffic, compactions: Compactions): r
 }
 
 async function answer(request: ServerRequest, gateway: JsonGateway | null, plain: PlainPaths): Promise<ServerResponse> {
-  if (request.method === "OPTIONS") return new ServerResponse(null); // a browser asks what it may send: the headers say it
+  if (request.method === "OPTIONS") return new ServerResponse(null); // a CORS preflight needs only the headers
   const path = new URL(request.url).pathname;
   return (await gateway?.answer(request, path)) ?? plain.answer(request, path);
 }

@@ -1,6 +1,6 @@
 /**
- * Transactions as etcd has them, by those of the store. Most are the same thing. One that holds others, or keeps a part of what a key is,
- * is decided by what its keys are now, and carried out on the condition that they still are that.
+ * Maps etcd transactions to the store's transactions. Most map directly. A transaction that is nested, or keeps a key's
+ * value or lease, is evaluated against the current keys, and then runs on the condition that those keys are unchanged.
  */
 import { ProaError } from "../../lib/errors.ts";
 import {
@@ -61,13 +61,15 @@ async function write(context: EtcdContext, txn: Txn): Promise<CommandResult> {
   try {
     return done(await context.store.run(append));
   } catch (error) {
-    // One inner transaction puts what a later one deletes: only what is carried out shows that.
+    // A nested transaction deletes a key that an earlier one puts. This depends on the branches that run.
     if (error instanceof ProaError && error.message.includes("puts a key")) throw etcdError("duplicateKey");
     throw error;
   }
 }
 
-/** The same transaction for the store; null where it has none, and for one that only reads, which needs no entry in the log. */
+/**
+ * The equivalent store transaction. Null if there is none, or if the transaction is read-only and needs no log entry.
+ */
 function directly(
   request: TxnRequest,
   operationsMax: number,
@@ -100,7 +102,7 @@ function consistencyOf(request: TxnRequest): "stale" | "linearizable" {
     : "linearizable";
 }
 
-/** Whether an operation needs nothing that was read before. */
+/** Whether an operation can run without a prior read. */
 function isPlain({ request_range: range, request_put: put, request_txn: nested }: RequestOp): boolean {
   return nested === null && (range?.revision ?? 0) === 0 && put?.ignore_value !== true && put?.ignore_lease !== true;
 }
@@ -118,19 +120,19 @@ async function decideAndRun(context: EtcdContext, request: TxnRequest): Promise<
     const plan = new TxnPlan(operations, seen.keys);
     if (Math.max(compare.length, plan.count) > storeLimitOf(context)) {
       if (seesPrevious) throw etcdError("tooManyOps");
-      seesPrevious = true; // what puts replace is read before, then, and takes no operation
+      seesPrevious = true; // read the previous values in advance, which takes no operations
       continue;
     }
     await plan.readPast(store);
     const result = await write(context, { compare, then: plan.bytes, else: noBytes });
     const { succeeded, operations: results } = readTxnResult(result.body ?? noBytes);
-    if (!succeeded) continue; // a key has changed since: decided anew
+    if (!succeeded) continue; // a key changed since the read, so evaluate again
     const { revision, changed } = result;
     return assemble(decision, await plan.responses(store, { operations: results, revision, changed }), revision);
   }
 }
 
-/** What makes sure that the decision is still right when the transaction is carried out. */
+/** The conditions that ensure that the evaluation is still valid when the transaction runs. */
 function conditionsOf(seen: SeenState): readonly Comparison[] {
   return [
     ...[...seen.keys.values()].map(({ key, state }): Comparison => {
@@ -140,13 +142,16 @@ function conditionsOf(seen: SeenState): readonly Comparison[] {
   ];
 }
 
-/** Which branch of a transaction is carried out: of each operation its place among all, of each transaction within its own branch. */
+/**
+ * The branch that a transaction takes. `parts` has the overall index of each operation, and the decision of each nested
+ * transaction.
+ */
 interface Decision {
   readonly succeeded: boolean;
   readonly parts: readonly (number | Decision)[];
 }
 
-/** All comparisons, those of inner transactions too, are about the state before the transaction. */
+/** All comparisons, including those of nested transactions, see the state before the transaction. */
 function decide(request: TxnRequest, seen: SeenState, operations: RequestOp[]): Decision {
   const succeeded = request.compare.every((compare) => holds(compare, seen));
   const chosen = succeeded ? request.success : request.failure;
@@ -180,7 +185,7 @@ async function readAll(store: StoreAccess, operations: readonly RequestOp[], rev
   return responses;
 }
 
-/** Reads what the comparisons are about, and the keys of which puts keep a part. */
+/** Reads the compared keys, and the keys whose value or lease a put keeps. */
 async function look(store: StoreAccess, request: TxnRequest, seesPrevious: boolean): Promise<SeenState> {
   const keys = new Map<string, Uint8Array>();
   const ranges = new Set<Compare>();

@@ -1,4 +1,4 @@
-/** The comparisons of transactions: as the store has them, and decided here from what was read. */
+/** Converts transaction comparisons for the store, or evaluates them against keys that were read. */
 import type { Comparison } from "../../wire/mod.ts";
 import { rangeOf, textOf, leaseOf } from "./key_values.ts";
 import { type Compare, compareResults, compareTargets, type KeyValue } from "./proto/kv_messages.ts";
@@ -10,12 +10,12 @@ export interface SeenKey {
   readonly state: KeyValue | null;
 }
 
-/** What a transaction depends on, as it was at one revision. */
+/** The state on which a transaction depends, at one revision. */
 export interface SeenState {
   readonly revision: number;
   /** By {@link textOf} their keys. */
   readonly keys: ReadonlyMap<string, SeenKey>;
-  /** What comparisons of whole ranges are about. */
+  /** The keys of each range comparison. */
   readonly ranges: ReadonlyMap<Compare, readonly KeyValue[]>;
 }
 
@@ -28,7 +28,10 @@ const targets = {
   LEASE: "lease",
 } as const;
 
-/** The same comparison for the store; null where it has none: no number there is so large, or below 0, so that it holds for all keys or for none. */
+/**
+ * The equivalent store comparison. Null if the number is negative or too large for the store, in which case the
+ * comparison has the same result for all keys.
+ */
 export function comparisonOf(compare: Compare): Comparison | null {
   if (compareResults[compare.result] === undefined || compareTargets[compare.target] === undefined) return null;
   const about = comparedKeys(compare);
@@ -50,7 +53,10 @@ function comparedKeys({ key, range_end }: Compare): Pick<Comparison, "key" | "en
   return range_end.length === 0 ? { key } : { key, end: rangeOf(key, range_end).end };
 }
 
-/** What must still hold, so that `compare`, which is of a range, comes to the same as by `seen`; null: it always does. */
+/**
+ * The condition under which the range comparison `compare` keeps the result that it has in `seen`; null if it always
+ * does.
+ */
 export function conditionFor(compare: Compare, seen: SeenState): Comparison | null {
   const comparison = comparisonOf(compare);
   if (comparison === null || holds(compare, seen)) return comparison;
@@ -60,14 +66,14 @@ export function conditionFor(compare: Compare, seen: SeenState): Comparison | nu
   return { key: contrary.key, target: "mod_revision", relation: "=", operand: contrary.mod_revision };
 }
 
-/** Whether a comparison holds; one of a range for each of its keys. */
+/** Whether a comparison holds. A range comparison must hold for each key in the range. */
 export function holds(compare: Compare, { keys, ranges }: SeenState): boolean {
   const range = ranges.get(compare);
   if (range !== undefined && range.length > 0) return range.every((kv) => isRelated(compare, kv));
   return isRelated(compare, range === undefined ? (keys.get(textOf(compare.key))?.state ?? null) : null);
 }
 
-/** A value that does not exist compares with nothing; its numbers are 0. */
+/** For a missing key, every value comparison fails, and all numbers are 0. */
 function isRelated(compare: Compare, kv: KeyValue | null): boolean {
   const difference = differenceOf(compare, kv);
   switch (compareResults[compare.result]) {

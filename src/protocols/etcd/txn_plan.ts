@@ -1,4 +1,4 @@
-/** One branch of a transaction: its operations as the store has them, and the answers to them out of its results. */
+/** One branch of a transaction: converts its operations for the store, and builds the responses from the results. */
 import { ByteReader } from "../../lib/byte_reader.ts";
 import { ByteWriter } from "../../lib/byte_writer.ts";
 import type { KeyRange, TxnOperationResult } from "../../wire/mod.ts";
@@ -11,7 +11,7 @@ import { choose, type FoundRange, RangeReader, readRange, ResponseBudget } from 
 import type { StoreAccess } from "./store_access.ts";
 import type { SeenKey } from "./txn_compare.ts";
 
-/** What the store says after it has carried out a branch. */
+/** The store's result for a branch. */
 export interface BranchResult {
   readonly operations: readonly TxnOperationResult[];
   readonly revision: number;
@@ -19,13 +19,13 @@ export interface BranchResult {
 }
 
 export class TxnPlan {
-  /** How many operations of the store it takes. */
+  /** The number of store operations. */
   count = 0;
   private readonly branch = new ByteWriter();
-  /** What ranges at older revisions hold, which no transaction changes. */
+  /** The results of ranges at older revisions, which no transaction can change. */
   private readonly past = new Map<RangeRequest, FoundRange>();
 
-  /** `seen`: the keys of which puts keep a part. */
+  /** `seen` has the keys whose value or lease a put keeps. */
   constructor(
     private readonly operations: readonly RequestOp[],
     private readonly seen: ReadonlyMap<string, SeenKey>,
@@ -37,7 +37,7 @@ export class TxnPlan {
     return this.branch.peek();
   }
 
-  /** Reads the ranges that are wanted as they were. Throws where that revision cannot be read. */
+  /** Reads the ranges at older revisions. Throws if a revision is not readable. */
   async readPast(store: StoreAccess): Promise<void> {
     const budget = new ResponseBudget(store);
     for (const { request_range: range } of this.operations) {
@@ -48,11 +48,11 @@ export class TxnPlan {
     }
   }
 
-  /** The answers in the order of the operations. */
+  /** The responses, in the order of the operations. */
   async responses(store: StoreAccess, result: BranchResult): Promise<readonly ResponseOp[]> {
     const header = { revision: result.revision };
     let changed = 0;
-    /** The revision that an operation sees, or makes: that of before, until something has changed. */
+    /** The revision that an operation reads or creates. It is the previous revision until the first change. */
     const reached = (): { readonly revision: number } => ({
       revision: result.revision - (changed === 0 && result.changed > 0 ? 1 : 0),
     });
@@ -111,7 +111,7 @@ export class TxnPlan {
     this.count++;
   }
 
-  /** What an operation reads in the transaction, before it writes. */
+  /** The range that an operation reads within the transaction, before it writes. */
   private queriedRange({
     request_range: range,
     request_put: put,
@@ -134,7 +134,10 @@ export class TxnPlan {
     });
   }
 
-  /** What a query of the branch has found. Where its answer was too long, that is read now, as it was then. */
+  /**
+   * The keys that a query of the branch found. If its response was too large, they are read now, at the query's
+   * revision.
+   */
   private async keysOf(
     item: TxnOperationResult | undefined,
     range: KeyRange,

@@ -20,7 +20,7 @@ const progressMsMin = 100;
 
 type Request = MessageOf<typeof WatchRequest>;
 
-/** What is open on one etcd port. */
+/** Counts the open watches of one etcd port. */
 export interface WatchCounts {
   watches: number;
 }

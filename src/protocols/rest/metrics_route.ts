@@ -1,4 +1,4 @@
-/** `GET /metrics`: what the node counts and measures, for Prometheus. Needs no leader and no answer of another node. */
+/** `GET /metrics`: the node's metrics for Prometheus. Needs neither a leader nor a response from another node. */
 import { scrapeMetrics } from "../../service/metrics/scrape.ts";
 import type { Handler } from "./request/exchange.ts";
 import { bytesResponse } from "./request/responses.ts";

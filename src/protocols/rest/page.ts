@@ -1,11 +1,11 @@
-/** The page that browsers get at `/`. Programs ask for no HTML, and are told what there is instead, as for any unknown path. */
+/** The page that browsers get at `/`. Clients that do not accept HTML get the usual error for an unknown path. */
 import type { ServerResponse } from "../../net/http/response.ts";
 import type { ServerRequest } from "../../net/http/types.ts";
 import type { Server } from "../../raft/mod.ts";
 
 export interface PageRequest {
   readonly request: Pick<ServerRequest, "client" | "headers" | "method">;
-  /** The members, whose service ports the page may ask. */
+  /** The members whose service ports the page may query. */
   readonly servers: readonly Server[];
 }
 

@@ -1,4 +1,4 @@
-/** Which handler answers which request; everything that no handler takes is refused here, with what there is instead. */
+/** Dispatches requests to handlers. A request without a handler is rejected here, with the valid alternatives. */
 import { invalidRequest, type ProaError } from "../../lib/errors.ts";
 import type { ServerResponse } from "../../net/http/response.ts";
 import { authorize } from "../../service/call.ts";
@@ -85,7 +85,7 @@ const openRpc: Handler = ({ context, request, upgrade }) => {
   );
 };
 
-/** Loads what makes the document when it is asked for: few ever do. */
+/** Loads the generator on demand, because the document is rarely requested. */
 const getOpenapi: Handler = async (exchange) => {
   const { context, target } = exchange;
   parseQuery(target.query, []);
@@ -94,7 +94,7 @@ const getOpenapi: Handler = async (exchange) => {
   return jsonResponse(context, { status: 200 }, openapiDocument(exchange.routes, node.status(groupZero).version));
 };
 
-/** Those about one space: as they are here about `default`, and behind `/v1/spaces/{space}` about any. */
+/** The routes of one space. They address `default` as listed, and any space under `/v1/spaces/{space}`. */
 const routesOfSpaces: readonly Route[] = [
   {
     path: `${keyPathPrefix}{key}`,
@@ -134,7 +134,7 @@ const routesOfSpaces: readonly Route[] = [
   exact("/rpc", { GET: forAnybody(openRpc) }), // each of its frames is checked
 ];
 
-/** Those about the node, and about the whole cluster. */
+/** The routes of the node and of the whole cluster. */
 const routesOfNodes: readonly Route[] = [
   exact("/v1/spaces", { GET: forUsers(getSpaces), POST: forRoot(postSpaces) }),
   {
@@ -169,13 +169,16 @@ const routesOfNodes: readonly Route[] = [
   exact("/livez", { GET: forAnybody(getLive) }),
 ];
 
-/** Those of every node. The first that matches answers. */
+/** The routes that every node has. The first match is used. */
 export const routes: readonly Route[] = [
   ...routesOfSpaces.map((route) => ({ ...route, inSpaces: true }) as const),
   ...routesOfNodes,
 ];
 
-/** Answers `exchange` as `route` does, or says that there is none; HEAD as GET, so that the caller has to drop the body. Throws a {@link ProaError} where its handler does. */
+/**
+ * Serves `exchange` with `route`, or reports that there is no route. HEAD runs as GET, so the caller must drop the
+ * body. Throws the handler's {@link ProaError}.
+ */
 export async function answer(exchange: Exchange, route: Route | undefined): Promise<ServerResponse> {
   const { request, target, context } = exchange;
   const isOptions = request.method === "OPTIONS";
@@ -195,14 +198,14 @@ export async function answer(exchange: Exchange, route: Route | undefined): Prom
   return errorResponse(context, wrongMethod(route, request.method, allow), { status: 405, headers: { allow } });
 }
 
-/** What `OPTIONS` says of the server as a whole: some route takes it. */
+/** The methods that `OPTIONS` reports for the whole server. Each is supported by some route. */
 const anyMethod = "GET, HEAD, PUT, POST, PATCH, DELETE";
 
 function allowedBy({ methods }: Route): string {
   return [...Object.keys(methods), ...(Object.hasOwn(methods, "GET") ? ["HEAD"] : [])].join(", ");
 }
 
-/** A request that its client believes to be repeatable must not be taken for one. */
+/** Rejects an `Idempotency-Key` that would be ignored, because the client would assume that a retry is safe. */
 function refuseId(headers: RequestHeaders, what: string): void {
   if (!headers.has("idempotency-key")) return;
   throw invalidRequest(
@@ -212,7 +215,7 @@ function refuseId(headers: RequestHeaders, what: string): void {
   );
 }
 
-/** The route of a path, or of what it means in the space that it names. */
+/** The route of a path, or of the rest of the path if it names a space. */
 export function routeOf(all: readonly Route[], path: string, inSpace: SpaceTarget | null): Route | undefined {
   if (inSpace === null) return all.find(({ matches }) => matches(path));
   return all.find(({ matches, inSpaces }) => inSpaces === true && matches(inSpace.path));

@@ -28,16 +28,16 @@ import { PostponedReads } from "./postponed_reads.ts";
 
 const utf8 = new TextEncoder();
 
-/** How many clients of another node are remembered: each has another proof every few minutes. */
+/** How many forwarded clients are cached. Each gets a new delegation token every few minutes. */
 const forwardedMax = 10_000;
 /** Enough for a user name of the maximum length. */
 const cachedProofLengthMax = 256;
 
-/** What went wrong on connections, ever rising. */
+/** Cumulative counts of connection errors. */
 export interface RpcCounters {
-  /** Frames that were damaged or of another version. */
+  /** Frames that were corrupt or had another version. */
   framesCorrupt: number;
-  /** Connections that were closed because they did not read their answers. */
+  /** Connections that were closed because the client did not read its responses. */
   slowClientsClosed: number;
 }
 
@@ -66,7 +66,7 @@ const waitingFrameBytes = 4096;
 export class RpcService implements WebSocketHandler {
   readonly messageBytesMax: number;
   private readonly options: RpcServiceOptions;
-  /** One for all connections: an answer is written and sent in one go. */
+  /** Shared by all connections, because a response is encoded and sent synchronously. */
   private readonly writer = new ByteWriter(64 * 1024);
 
   constructor(options: RpcServiceOptions) {
@@ -83,12 +83,12 @@ export class RpcService implements WebSocketHandler {
 
 class RpcSession implements WebSocketReceiver {
   private readonly socket: ServerWebSocket;
-  /** `space` is the one that the path of the connection names: its frames say group 0 for it. */
+  /** `space` is the space in the connection's path. Frames address it as group 0. */
   private readonly options: RpcServiceOptions & { readonly caller: Caller; readonly space: string | null };
   private readonly writer: ByteWriter;
-  /** Clients of a node that forwards their requests, by what it says of them. */
+  /** The clients whose requests a node forwards, by delegation token. */
   private readonly forwarded = new Map<string, Caller>();
-  /** What waits for changes on this connection. */
+  /** The pending polls of this connection. */
   private readonly polls = new Set<{ cancel: () => void }>();
   private readonly postponed: PostponedReads;
   private waitingBytes = 0;
@@ -131,7 +131,7 @@ class RpcSession implements WebSocketReceiver {
     );
   }
 
-  /** Which group a request means, as far as this node knows; null: it knows none. */
+  /** The group that a request addresses; null if this node does not know the group. */
   private groupOf({ group }: RpcRequest): GroupId | null {
     const { space } = this.options;
     const { spaces } = this.options.context;
@@ -139,7 +139,7 @@ class RpcSession implements WebSocketReceiver {
     return spaces.named(space)?.id ?? null;
   }
 
-  /** The space may have been made a moment ago. */
+  /** The space may have just been created. */
   private async findGroup(request: RpcRequest): Promise<void> {
     const { space, context } = this.options;
     const { spaces, access } = context;
@@ -179,14 +179,14 @@ class RpcSession implements WebSocketReceiver {
     this.polls.clear();
   }
 
-  /** The client of the connection; or the one that a node forwards for, where it proves that. */
+  /** The client of the connection, or the client that a forwarding node's delegation token names. */
   private callerOf({ proof, hops }: RpcRequest): Caller {
-    // What a node forwards without a proof is of a stranger, whoever the node may be.
+    // A forwarded request without a delegation token is anonymous, whatever the node's own identity.
     if (proof === undefined) return hops === 0 ? this.options.caller : stranger;
     let caller = this.forwarded.get(proof);
     if (caller === undefined) {
       caller = this.options.context.access.callerOfProof(proof, this.options.caller.from);
-      // Any client can send a proof, so the cache keeps neither invalid nor padded ones.
+      // Any client can send a delegation token, so the cache keeps neither invalid nor padded tokens.
       if (caller.identity.kind === "nobody" || proof.length > cachedProofLengthMax) return caller;
       if (this.forwarded.size >= forwardedMax) this.forwarded.clear();
       this.forwarded.set(proof, caller);
@@ -231,7 +231,7 @@ class RpcSession implements WebSocketReceiver {
     });
   }
 
-  /** Null when the frame is damaged: by then the client has an answer that says so, or is disconnected. */
+  /** Null if the frame is corrupt. The client has then received an error or been disconnected. */
   private decode(frame: Uint8Array): RpcRequest | null {
     try {
       return decodeRequest(frame);
@@ -249,7 +249,7 @@ class RpcSession implements WebSocketReceiver {
     }
   }
 
-  /** Counts a request that was understood, and answers it. */
+  /** Counts a well-formed request and sends its response. */
   private end(request: RpcRequest, outcome: ServiceOutcome): void {
     if (this.postponed.postpones(request, outcome.kind === "done" ? outcome.body.length : 0)) return;
     this.options.context.requests.addRpc(request.kind, statusOf(outcome));
@@ -275,7 +275,7 @@ class RpcSession implements WebSocketReceiver {
     this.socket.send(writer.peek());
   }
 
-  /** Closes the connection of a client that sends requests and reads no answers: they would fill the memory. */
+  /** Disconnects a client that sends requests but reads no responses, which would exhaust memory. */
   private isTooSlow(): boolean {
     if (this.socket.bufferedBytes <= this.options.context.limits.unreadBytesMax) return false;
     this.options.counters.slowClientsClosed++;
@@ -290,7 +290,7 @@ class RpcSession implements WebSocketReceiver {
   }
 }
 
-/** What is wrong with the header of a frame; null if nothing. The pipeline validates reads and writes. */
+/** Validates the header of a frame; null if it is valid. The pipeline validates reads and writes. */
 function frameProblem({ timeoutMs, count, body, kind }: RpcRequest, limits: ServiceLimits): ProaError | null {
   if (timeoutMs < 1 || timeoutMs > limits.timeoutMsMax)
     return invalidRequest(kind, `the timeout is ${timeoutMs} ms, not from 1 to ${limits.timeoutMsMax}`);

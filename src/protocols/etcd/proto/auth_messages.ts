@@ -15,7 +15,7 @@ export const UserAddRequest = message({
   options: one(3, () => UserAddOptions),
   hashedPassword: string(4),
 });
-/** Of a user by its name. */
+/** A request that names a user. */
 export const NameRequest = message({ name: string(1) });
 export const RolesResponse = message({ header, roles: many(string(2)) });
 export const UserListResponse = message({ header, users: many(string(2)) });
@@ -26,7 +26,7 @@ export const UserRevokeRoleRequest = message({ name: string(1), role: string(2) 
 export const permissionTypes = ["READ", "WRITE", "READWRITE"] as const;
 export const Permission = message({ permType: enumeration(1, permissionTypes), key: bytes(2), range_end: bytes(3) });
 export type Permission = MessageOf<typeof Permission>;
-/** Of a role by its name. */
+/** A request that names a role. */
 export const RoleRequest = message({ role: string(1) });
 export const RoleGetResponse = message({ header, perm: many(one(2, () => Permission)) });
 export const RoleGrantRequest = message({ name: string(1), perm: one(2, () => Permission) });

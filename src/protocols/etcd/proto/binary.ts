@@ -1,11 +1,11 @@
-/** The bytes of messages, in both directions. Fields that are not known are passed over, as newer clients may send them. */
+/** Encodes and decodes protobuf messages. Unknown fields are skipped, because newer clients may send them. */
 import type { ByteWriter } from "../../../lib/byte_writer.ts";
 import { CorruptError } from "../../../lib/errors.ts";
 import { emptyValue, type Fields, type Id, type MessageOf, type MessageType, type NamedField } from "./schema.ts";
 
-/** How the value of a field is cut out. */
+/** The wire types of protobuf, which determine the length of a value. */
 const wireTypes = { varint: 0, fixed64: 1, bytes: 2, fixed32: 5 } as const;
-/** Messages in messages beyond this depth are refused: transactions nest as deep as a client likes. */
+/** The nesting limit of messages. Clients could otherwise nest transactions to any depth. */
 export const depthMax = 100;
 
 /** A message exceeds the number of fields that its receiver is willing to decode. */
@@ -112,7 +112,7 @@ class Decoder {
     return this.source.subarray(start, end);
   }
 
-  /** Where what follows ends. */
+  /** Reads a length prefix, and returns the end offset of its content. */
   private length(): number {
     const length = this.number();
     const end = this.at + length;
@@ -129,7 +129,7 @@ class Decoder {
     if (this.at > this.source.length) throw new CorruptError("truncated");
   }
 
-  /** A varint without a sign; beyond 2^53 it loses digits. */
+  /** An unsigned varint. It loses precision above 2^53. */
   private number(): number {
     const { source } = this;
     let value = 0;
@@ -142,7 +142,7 @@ class Decoder {
     throw new CorruptError("a number without end");
   }
 
-  /** A varint with a sign. */
+  /** A signed varint. */
   private id(): Id {
     const start = this.at;
     const value = this.number();
@@ -154,7 +154,7 @@ class Decoder {
   }
 }
 
-/** Appends a message. Fields that are left out, or hold what they hold when nothing is sent, take no bytes. */
+/** Appends a message. Fields that are missing or have their default value are omitted. */
 export function writeMessage<F extends Fields>(
   writer: ByteWriter,
   type: MessageType<F>,
@@ -232,7 +232,7 @@ export function writeBytes(writer: ByteWriter, number: number, value: Uint8Array
   writer.bytes(value);
 }
 
-/** Appends a number as it stands on the wire; one below zero takes ten bytes. */
+/** Appends a varint. A negative number takes ten bytes. */
 export function writeVarint(writer: ByteWriter, value: Id): void {
   if (typeof value === "bigint" || value < 0) return writer.bytes(wideVarint(BigInt(value)));
   let rest = value;

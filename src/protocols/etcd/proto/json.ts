@@ -1,10 +1,13 @@
-/** Messages as JSON, as the gateway of etcd has them: names as in the API, bytes in base64, 64-bit numbers as texts. */
+/**
+ * Messages in the JSON format of etcd's gateway: field names as in the API, bytes in base64, and 64-bit numbers as
+ * strings.
+ */
 import { readJsonText, stringEnd } from "../../../lib/json.ts";
 import { decodeText } from "../../../lib/text_encoding.ts";
 import { depthMax, TooManyFieldsError } from "./binary.ts";
 import { emptyValue, type Fields, type MessageOf, type MessageType, type NamedField } from "./schema.ts";
 
-/** A text that stands for no message of the wanted type. */
+/** The text is not a valid message of the expected type. */
 export class JsonMessageError extends Error {
   override readonly name = "JsonMessageError";
 }
@@ -40,7 +43,7 @@ function exactInteger(_name: string, value: unknown, { source = "" }: { readonly
   return typeof value === "number" && /^-?\d{16,20}$/.test(source) ? BigInt(source) : value;
 }
 
-/** Takes names in camelCase as well, numbers as texts, and base64 of either alphabet. Throws {@link JsonMessageError}. */
+/** Also accepts camelCase names, numbers as strings, and both base64 alphabets. Throws {@link JsonMessageError}. */
 export function messageOfJson<F extends Fields>(type: MessageType<F>, json: unknown): MessageOf<MessageType<F>> {
   return fromJson(type, json, 0) as MessageOf<MessageType<F>>;
 }
@@ -101,7 +104,7 @@ function wrong({ name }: NamedField, value: unknown): JsonMessageError {
   return new JsonMessageError(`invalid value for field ${name}: ${text.slice(0, 100)}`);
 }
 
-/** What holds nothing is left out. */
+/** Fields with default values are omitted. */
 export function jsonOfMessage<F extends Fields>(
   type: MessageType<F>,
   message: Partial<MessageOf<MessageType<F>>>,

@@ -21,7 +21,7 @@ export const ResponseHeader = message({
   raft_term: int64(4),
 });
 export type ResponseHeader = MessageOf<typeof ResponseHeader>;
-/** The first field of every answer. */
+/** The first field of every response. */
 export const header = one(1, () => ResponseHeader);
 
 export const KeyValue = message({
@@ -100,7 +100,7 @@ export interface TxnRequest {
   readonly success: readonly RequestOp[];
   readonly failure: readonly RequestOp[];
 }
-/** The header of an inner answer has a revision and nothing else. */
+/** The header of a nested response has only a revision. */
 type Inner<T> = Partial<Omit<T, "header">> & { readonly header?: Partial<ResponseHeader> };
 export interface ResponseOp {
   readonly response_range?: Inner<RangeResponse>;
@@ -114,7 +114,7 @@ export interface TxnResponse {
   readonly responses: readonly ResponseOp[];
 }
 
-// A transaction may hold transactions, so that these types cannot follow from the tables.
+// Transactions are recursive, so these types cannot be inferred from the field tables.
 export const RequestOp: MessageType<Fields> = message({
   request_range: one(1, () => RangeRequest),
   request_put: one(2, () => PutRequest),

@@ -1,17 +1,17 @@
-/** Messages of protocol buffers as tables of their fields, from which their types, bytes and JSON follow. */
+/** Describes protobuf messages as field tables, from which their types, encoding and JSON are derived. */
 
 export type FieldKind = "bytes" | "string" | "bool" | "int64" | "uint32" | "id" | "unsignedId" | "enum" | "message";
 
-/** `T` is what the field holds: `null` where a message is missing, else zero, false, or nothing where it was not sent. */
+/** `T` is the type of the value. An absent field is `null` for a message, and otherwise zero, false or empty. */
 export interface Field<T> {
   readonly number: number;
   readonly kind: FieldKind;
   readonly isRepeated: boolean;
-  /** The names of the numbers of an enum, which begin with 0. */
+  /** The names of an enum's values, starting at 0. */
   readonly names: readonly string[];
-  /** What a message holds; a function, so that messages can hold themselves. */
+  /** The type of a message field. It is a function, so that messages can be recursive. */
   readonly message: (() => MessageType<Fields>) | null;
-  /** Never there: it carries the type. */
+  /** Never set. It only carries the type. */
   readonly type?: T;
 }
 
@@ -30,10 +30,10 @@ export interface NamedField extends Field<unknown> {
 export type MessageOf<M> =
   M extends MessageType<infer F> ? { readonly [K in keyof F]: F[K] extends Field<infer T> ? T : never } : never;
 
-/** A number beyond 2^53 in either direction, which only ids have, as a bigint. */
+/** Only ids can exceed ±2^53, and are then a bigint. */
 export type Id = number | bigint;
 
-/** The names of fields are those of the API: JSON has them too. */
+/** Field names must match the API, because JSON uses them too. */
 export function message<F extends Fields>(fields: F): MessageType<F> {
   const list = Object.entries(fields).map(([name, field]): NamedField => ({ ...field, name }));
   const byNumber: (NamedField | undefined)[] = [];
@@ -44,7 +44,7 @@ export function message<F extends Fields>(fields: F): MessageType<F> {
 export const bytes = (number: number): Field<Uint8Array> => scalar(number, "bytes");
 export const string = (number: number): Field<string> => scalar(number, "string");
 export const bool = (number: number): Field<boolean> => scalar(number, "bool");
-/** Numbers beyond 2^53 become the nearest that is safe. */
+/** Numbers beyond ±2^53 are clamped to the safe integer range. */
 export const int64 = (number: number): Field<number> => scalar(number, "int64");
 export const uint32 = (number: number): Field<number> => scalar(number, "uint32");
 export const id = (number: number): Field<Id> => scalar(number, "id");
@@ -72,7 +72,7 @@ function scalar<T>(number: number, kind: FieldKind): Field<T> {
 
 const noBytes = new Uint8Array(0);
 
-/** What a field holds that was not sent. */
+/** The default value of an absent field. */
 export function emptyValue({ isRepeated, kind }: Pick<NamedField, "isRepeated" | "kind">): unknown {
   if (isRepeated) return [];
   switch (kind) {

@@ -1,4 +1,4 @@
-/** `/v1/auth`: whether users are enforced, and tokens for those who sign in (docs/operating/users.md). */
+/** `/v1/auth`: the authentication status, and tokens (docs/operating/users.md). */
 import { z } from "zod";
 import { durationMs } from "../../../lib/duration.ts";
 import { invalidRequest } from "../../../lib/errors.ts";
@@ -15,7 +15,7 @@ export const tokenBody = z.strictObject({
   ttl: z.string().optional(),
 });
 
-/** `GET /v1/auth`. Tells anybody whether it needs a user, and users what they have. */
+/** `GET /v1/auth`. Any client learns whether authentication is enabled. Users also get their own details. */
 export const getAuth: Handler = ({ context, target, caller }) => {
   parseQuery(target.query, []);
   const { rules } = context.access;
@@ -46,7 +46,7 @@ export const postToken: Handler = async (exchange) => {
   return jsonResponse(exchange.context, { status: 200 }, { token, user: name, roles, expires_in_ms: ttlMs });
 };
 
-/** The body of a request. Throws INVALID_REQUEST, with an example, where it is none. */
+/** Parses a request body. Throws INVALID_REQUEST, with an example, if the body is invalid. */
 export async function bodyOf<T>(
   { context, request, target, deadline }: Exchange,
   shape: z.ZodType<T>,
@@ -57,7 +57,7 @@ export async function bodyOf<T>(
   const value = jsonOfBody(await context.bodies.receive(request, wanted), wanted);
   const parsed = shape.safeParse(value);
   if (parsed.success) return parsed.data;
-  // What was sent is not repeated: it may hold a password.
+  // The error does not echo the body, which may contain a password.
   const places = parsed.error.issues.map(({ path, message }) => `${path.join(".") || "it"}: ${message}`);
   throw invalidRequest(action, `the body is invalid: ${places.slice(0, 3).join("; ")}`, `send ${example}`);
 }

@@ -1,4 +1,4 @@
-/** `/v1/users` and `/v1/roles`: who there is, and who may do what (docs/operating/users.md). */
+/** `/v1/users` and `/v1/roles`: users, roles and permissions (docs/operating/users.md). */
 import { z } from "zod";
 import { rootRole } from "../../../auth/rules.ts";
 import { utf8Text } from "../../../client/keys/key_text.ts";
@@ -58,7 +58,7 @@ export const postUsers: Handler = async (exchange) => {
   return answerUser(exchange, name);
 };
 
-/** Of itself, any user. */
+/** Users may read their own record. */
 export const getUser: Handler = async (exchange) => {
   parseQuery(exchange.target.query, []);
   const name = nameIn(exchange, usersPath);
@@ -67,7 +67,7 @@ export const getUser: Handler = async (exchange) => {
   return jsonResponse(exchange.context, { status: 200 }, userJson(user));
 };
 
-/** Any user may change its own password; all else needs the role root. */
+/** Users may change their own password. Everything else needs the role root. */
 export const patchUser: Handler = async (exchange) => {
   parseQuery(exchange.target.query, []);
   const name = nameIn(exchange, usersPath);
@@ -114,7 +114,7 @@ export const postRoles: Handler = async (exchange) => {
   return answerRole(exchange, name);
 };
 
-/** Users may see what their own roles allow. */
+/** Users may read the permissions of their own roles. */
 export const getRole: Handler = async (exchange) => {
   parseQuery(exchange.target.query, []);
   const name = nameIn(exchange, rolesPath);
@@ -144,7 +144,7 @@ export const deleteRole: Handler = async (exchange) => {
   return jsonResponse(exchange.context, { status: 200 }, { deleted: name });
 };
 
-/** Rejects with NO_SPACE where a right is for a space that there is not: a typing error would allow nothing. */
+/** Rejects with NO_SPACE if a permission names an unknown space, because a mistyped name would grant nothing. */
 async function findSpaces(
   { context }: Exchange,
   rights: readonly { readonly space?: string | undefined }[],

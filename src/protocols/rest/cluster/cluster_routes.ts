@@ -19,7 +19,7 @@ export const getStatus: Handler = ({ context, target }) => {
 
 /** `GET /livez`. */
 export const getLive: Handler = ({ context }) => {
-  // Programs that manage local processes need to know which one answers, and are no users.
+  // Tools that manage local processes have no credentials, but need to know which process responds.
   const headers = { "x-proa-pid": String(context.node.status(groupZero).pid) };
   return jsonResponse(context, { status: 200, headers }, { ok: true });
 };
@@ -29,7 +29,7 @@ export const getReady: Handler = ({ context }) => {
   const reason = unreadyReason(context);
   if (reason === null) return jsonResponse(context, { status: 200 }, { ok: true });
   const { node } = context;
-  // A removed node never becomes ready again: it names the others.
+  // A removed node never becomes ready again, so it lists the other nodes.
   const elsewhere = node.view(context.group).removed ? { elsewhere: otherEndpoints(node) } : {};
   const answer = { status: 503, headers: { "retry-after": "1" } };
   return jsonResponse(context, answer, { ok: false, reasons: [reason], ...elsewhere });

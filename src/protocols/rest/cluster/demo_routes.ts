@@ -1,4 +1,7 @@
-/** `/v1/demo`: kills, starts and breaks the nodes of a demo, as `proa demo` does. Only nodes of a demo have the route. */
+/**
+ * `/v1/demo`: kills and starts the nodes of a demo and injects faults, like `proa demo`. Only demo nodes have this
+ * route.
+ */
 import { z } from "zod";
 import { invalidRequest, ProaError } from "../../../lib/errors.ts";
 import { deny } from "../../../service/call.ts";
@@ -7,17 +10,17 @@ import { type Exchange, forRoot, type Handler, type Route } from "../request/exc
 import { jsonResponse } from "../request/responses.ts";
 import { parseQuery } from "../request/target.ts";
 
-/** What `proa demo` printed, and its exit status. */
+/** The output and exit status of `proa demo`. */
 export interface DemoAnswer {
   readonly exit: number;
   readonly output: unknown;
 }
 
-/** What takes the orders. */
+/** Runs demo commands. */
 export interface DemoOrders {
-  /** Whether `text` is the secret that orders need. */
+  /** Whether `text` is the secret that demo commands require. */
   isSecret(text: string): boolean;
-  /** What is broken, which nodes run, and which of them are paused, as JSON. */
+  /** The active faults, and the running and paused nodes, as JSON. */
   state(): object;
   /** Runs `proa demo` with these words. */
   run(words: readonly string[]): Promise<DemoAnswer>;
@@ -25,11 +28,11 @@ export interface DemoOrders {
 
 export const demoPath = "/v1/demo";
 
-/** The body of an order: what stands after `proa demo`. */
+/** The request body: the arguments after `proa demo`. */
 export const demoBody = z.strictObject({ command: z.string().max(200) });
 
 const verbs = ["kill", "restart", "pause", "resume", "cut", "partition", "delay", "drop", "heal"];
-/** Nodes, links, groups, times and shares; of the flags those that say how a link is broken. */
+/** Allows nodes, links, groups, durations and percentages, and only the flags that describe a link fault. */
 const word = /^(?:[\da-z][\da-z,/.%-]*|--one-way|--jitter)$/;
 
 export function demoRoute(orders: DemoOrders): Route {

@@ -1,4 +1,7 @@
-/** `/v1/faults`: orders to break the links of this node. Only a node that was started with `--allow-faults` has the route. */
+/**
+ * `/v1/faults`: injects faults into this node's links. Only a node that was started with `--allow-faults` has the
+ * route.
+ */
 import { ProaError } from "../../../lib/errors.ts";
 import type { ServerResponse } from "../../../net/http/response.ts";
 import { deny } from "../../../service/call.ts";
@@ -6,13 +9,13 @@ import { type Exchange, forRoot, type Handler, type Route } from "../request/exc
 import { jsonResponse } from "../request/responses.ts";
 import { parseQuery } from "../request/target.ts";
 
-/** What takes the orders. */
+/** Controls fault injection. */
 export interface FaultOrders {
-  /** Whether `text` is the secret that orders need. */
+  /** Whether `text` is the secret that fault injection requires. */
   isSecret(text: string): boolean;
-  /** Reads anew what is to be broken. Throws a {@link ProaError} when that cannot be read, and changes nothing then. */
+  /** Reloads the fault rules. Throws a {@link ProaError}, and changes nothing, if they cannot be read. */
   reload(): void;
-  /** What is broken now, as JSON. */
+  /** The active faults, as JSON. */
   list(): readonly object[];
 }
 

@@ -13,7 +13,7 @@ const action = "set the feature level";
 /** The body of `POST /v1/level`. */
 export const levelBody = z.strictObject({ level: z.int().positive() });
 
-/** `POST /v1/level`: what {@link agreeOnLevel} does. */
+/** `POST /v1/level`: calls {@link agreeOnLevel}. */
 export const postLevel: Handler = async (exchange) => {
   const { context, request, target, deadline } = exchange;
   parseQuery(target.query, []);

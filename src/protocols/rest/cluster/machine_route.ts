@@ -1,15 +1,15 @@
-/** `GET /v1/machine`: what the node runs on and how it was started, for those who look for what is wrong. Needs no other node. */
+/** `GET /v1/machine`: the node's host and startup settings, for diagnostics. Needs no other node. */
 import type { Handler } from "../request/exchange.ts";
 import { jsonResponse } from "../request/responses.ts";
 import { choiceParameter, parseQuery } from "../request/target.ts";
 import { inTime } from "../../../service/metrics/in_time.ts";
 
-/** How long a disk may take for a write before it counts as hanging. Milliseconds. */
+/** How long a write may take before the disk counts as stalled. Milliseconds. */
 const syncMsMax = 1500;
 
 /**
- * With `sync=true` the node measures its disk, which writes a small file. What cannot be told is null; and so is what is about the
- * machine, for users without the role root, who are told what the cluster itself says of the node.
+ * With `sync=true` the node measures its disk by writing a small file. Unknown values are null. For users without the
+ * role root, the host's details are null too, and only the cluster's view of the node remains.
  */
 export const getMachine: Handler = async ({ context, target, caller }) => {
   const query = parseQuery(target.query, ["sync"]);
@@ -28,7 +28,7 @@ export const getMachine: Handler = async ({ context, target, caller }) => {
     ask(machine?.data()),
     ask(measures ? syncTime() : undefined, syncMsMax),
   ]);
-  const syncMs = measures && sync === null ? syncMsMax : (sync?.ms ?? null); // it takes at least that long
+  const syncMs = measures && sync === null ? syncMsMax : (sync?.ms ?? null); // a lower bound
   const answer = {
     node_id: node.id,
     time: new Date().toISOString(),

@@ -39,7 +39,10 @@ export const getMembers: Handler = async (exchange) => {
   return jsonResponse(context, { status: 200 }, { leader, ...members, servers, spaces });
 };
 
-/** `POST /v1/members`. Answers once the change is committed, or with what it would be. Only the leader can do it, so other nodes forward the request. */
+/**
+ * `POST /v1/members`. Responds once the change is committed, or with the planned change in a dry run. Other nodes
+ * forward the request to the leader.
+ */
 export const postMembers: Handler = async (exchange) => {
   const { context, request, target, deadline } = exchange;
   parseQuery(target.query, []);

@@ -1,4 +1,4 @@
-/** `GET /v1/nodes`: the whole cluster through one port, for those who reach no other. */
+/** `GET /v1/nodes`: the status of all nodes, for clients that can reach only one port. */
 import type { Handler } from "../request/exchange.ts";
 import { jsonResponse } from "../request/responses.ts";
 import { parseQuery } from "../request/target.ts";

@@ -1,4 +1,4 @@
-/** `GET` and `PATCH /v1/settings`: the settings that hold for the whole cluster (docs/reference/http.md). */
+/** `GET` and `PATCH /v1/settings`: the cluster-wide settings (docs/reference/http.md). */
 import { ByteWriter } from "../../../lib/byte_writer.ts";
 import { invalidRequestTo } from "../../../lib/errors.ts";
 import { isRecord } from "../../../lib/json.ts";
@@ -38,7 +38,7 @@ export const getBackupStatus: Handler = ({ context, target }) => {
   return jsonResponse(context, { status: 200 }, backupStatus(context.node));
 };
 
-/** Answers with all settings as they are afterwards. */
+/** Responds with all settings after the change. */
 export const patchSettings: Handler = async (exchange) => {
   const { context, request, deadline } = exchange;
   parseQuery(exchange.target.query, []);

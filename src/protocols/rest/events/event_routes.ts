@@ -1,4 +1,4 @@
-/** `GET /v1/events`: what this node does, as server-sent events. */
+/** `GET /v1/events`: this node's events, as server-sent events. */
 import { type EventKind, kindNames, kindsNamed } from "../../../events/mod.ts";
 import { invalidRequestTo } from "../../../lib/errors.ts";
 import { nearest } from "../../../lib/suggestion.ts";

@@ -1,4 +1,4 @@
-/** `POST /v1/batch`: many operations in one request, in their order, each with a result of its own. */
+/** `POST /v1/batch`: runs many operations in order, each with its own result. */
 import { batchOperation, type BatchResult, resultJson } from "../../../client/keys/batch_operations.ts";
 import type { Operation } from "../../../client/operation.ts";
 import { runsOf } from "../../../client/rpc/runs.ts";
@@ -45,7 +45,7 @@ interface Item {
   readonly operation: Operation<BatchResult>;
 }
 
-/** All operations, before any of them is run: a request that is wrong somewhere does nothing at all. */
+/** Parses all operations before any runs, so that an invalid request has no effect. */
 function operationsOf(body: Uint8Array, operationsMax: number): readonly Item[] {
   const value = jsonOfBody(body, { action: "run the batch", what: "the body" });
   const operations = isRecord(value) ? value["ops"] : undefined;

@@ -1,18 +1,21 @@
-/** The conditional headers of HTTP (RFC 9110 §13.1), whose entity tags are the mod revisions of keys. Decides nothing about a write: only the store knows its key. */
+/**
+ * Parses HTTP's conditional headers (RFC 9110 §13.1), whose entity tags are mod revisions. The store evaluates the
+ * conditions of writes, because only the store has the key's current state.
+ */
 import { invalidRequest, type ProaError } from "../../../lib/errors.ts";
 import type { WriteCondition } from "../../../service/keys/conditional_write.ts";
 import type { Exchange, RequestHeaders } from "../request/exchange.ts";
 
-/** The revisions that a header names; `any`: whichever the key has, as long as it exists. */
+/** The revisions that a header lists. `any` matches every existing key. */
 type Named = "any" | readonly number[];
 
-/** What `If-Match` and `If-None-Match` demand of a key; null where a header is not there. */
+/** The conditions of `If-Match` and `If-None-Match`; null if a header is absent. */
 export interface Conditions {
   readonly match: Named | null;
   readonly noneMatch: Named | null;
 }
 
-/** Reads the headers; throws INVALID_REQUEST for what is no list of entity tags. */
+/** Parses the headers. Throws INVALID_REQUEST if a header is not a list of entity tags. */
 export function readConditions(headers: RequestHeaders, action: string): Conditions {
   return {
     match: namedBy(headers, { name: "If-Match", takesWeak: false, action }),
@@ -25,7 +28,7 @@ export function isNamed(named: Named, revision: number): boolean {
   return named === "any" || named.includes(revision);
 }
 
-/** What must hold for a write. */
+/** The precondition of a write. */
 export function writeCondition({ match, noneMatch }: Conditions): WriteCondition {
   if (match === null && noneMatch === null) return { kind: "none" };
   if (match === null && noneMatch === "any") return { kind: "revision", revision: 0 };
@@ -38,12 +41,12 @@ export function writeCondition({ match, noneMatch }: Conditions): WriteCondition
   return revisions.length === 1 ? { kind: "revision", revision: first } : { kind: "among", revisions, mustExist: true };
 }
 
-/** How a mod revision looks as an entity tag. */
+/** Formats a mod revision as an entity tag. */
 export function tagOfRevision(revision: number): string {
   return `"${revision}"`;
 }
 
-/** One element of a list of entity tags, with what separates it from the next. */
+/** One element of a list of entity tags, with its separator. */
 const element = /[ \t]*(?:(W\/)?"([\x21\x23-\x7e\x80-\xff]*)")?[ \t]*(?:,|$)/y;
 
 function namedBy(
@@ -61,7 +64,8 @@ function namedBy(
     const [, weak, tag] = found;
     if (tag === undefined) continue; // an empty element
     count++;
-    // A tag that no key ever had matches none: "0", "abc", and a weak one where only strong ones count.
+    // A tag that is not a valid revision, such as "0" or "abc", never matches. Nor does a weak tag in a strong
+    // comparison.
     if (/^[1-9]\d{0,15}$/.test(tag) && (weak === undefined || takesWeak)) revisions.push(Number(tag));
   }
   if (count === 0) throw invalid(action, name, text);
@@ -77,7 +81,7 @@ function invalid(action: string, name: string, text: string): ProaError {
   );
 }
 
-/** What the conditional headers demand. Throws INVALID_REQUEST. */
+/** The precondition from the conditional headers. Throws INVALID_REQUEST. */
 export function conditionOf(exchange: Exchange, action: string): WriteCondition {
   return writeCondition(readConditions(exchange.request.headers, action));
 }

@@ -3,7 +3,7 @@ import { jsonBytes, percentEncode } from "../../../client/keys/key_text.ts";
 import { successor } from "../../../lib/key_order.ts";
 import type { RangeAnswer, RangeItem } from "../../../wire/mod.ts";
 
-/** The answer of `GET /v1/kv`. Copies everything it needs. */
+/** The response to `GET /v1/kv`. Copies all data that it needs. */
 export function rangePage(
   { revision, more, items }: RangeAnswer,
   options: { readonly applied: number; readonly keysOnly: boolean },

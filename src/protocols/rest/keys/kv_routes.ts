@@ -1,4 +1,4 @@
-/** The routes under /v1/kv: one key, or a range of keys, as HTTP has it (docs/reference/http.md). */
+/** The routes under /v1/kv, for one key or a range of keys (docs/reference/http.md). */
 import { invalidRequest, ProaError } from "../../../lib/errors.ts";
 import { prefixEnd } from "../../../lib/key_order.ts";
 import type { ServerResponse } from "../../../net/http/response.ts";
@@ -23,7 +23,7 @@ import { rangePage } from "./kv_json.ts";
 import { ttlOfText } from "./lease_routes.ts";
 import { idempotent } from "./once.ts";
 
-/** Where the path of a key begins. */
+/** The path prefix of a key. */
 export const keyPathPrefix = "/v1/kv/";
 
 const consistencies = ["linearizable", "lease", "stale"] as const;
@@ -162,7 +162,7 @@ function consistencyOf(query: Query): Consistency {
   return choiceParameter(query, "consistency", consistencies) ?? "linearizable";
 }
 
-/** The result of a write that was done; throws the error of one that was not. */
+/** Returns the result of a successful write. Throws the error of a failed write. */
 function written(action: "put" | "delete", result: CommandResult): CommandResult {
   if (result.status === "ok") return result;
   const error = leaseError(action, result);

@@ -35,7 +35,7 @@ export function isLeasePath(path: string): boolean {
   return leasePath.exec(path)?.[2] === undefined && leasePath.test(path);
 }
 
-/** Whether `path` asks for one lease to be renewed. */
+/** Whether `path` renews a single lease. */
 export function isKeepAlivePath(path: string): boolean {
   return leasePath.exec(path)?.[2] !== undefined;
 }
@@ -85,7 +85,7 @@ export const getLease: Handler = async (exchange) => {
   return jsonResponse(exchange.context, { status: 200 }, page);
 };
 
-/** The time to live in a request. Throws INVALID_REQUEST where it is no duration; the command checks its bounds. */
+/** Parses a TTL. Throws INVALID_REQUEST if it is not a duration. The command checks its bounds. */
 export function ttlOfText(action: string, text: string): number {
   const ttlMs = durationMs(text);
   if (ttlMs !== null && Number.isSafeInteger(ttlMs)) return ttlMs;

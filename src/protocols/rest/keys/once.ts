@@ -24,7 +24,7 @@ function requestIdOf(headers: RequestHeaders): RequestId | null {
   );
 }
 
-/** The draft standard writes the key as a string of structured fields (RFC 8941 §3.3.3), whose parameters say nothing here. */
+/** The draft standard writes the key as a structured-field string (RFC 8941 §3.3.3). Its parameters are ignored. */
 function unquoted(text: string): string {
   return /^"([\x20\x21\x23-\x5b\x5d-\x7e]*)"(?:[ ]*;.*)?$/.exec(text.trim())?.[1] ?? text;
 }

@@ -1,4 +1,4 @@
-/** Transactions as JSON: what a request says, and what came of it (docs/reference/http.md). */
+/** Transaction requests and results as JSON (docs/reference/http.md). */
 import { leaseField, neededBytes, optionalBytes, rangeOf } from "../../../client/keys/batch_operations.ts";
 import { jsonBytes } from "../../../client/keys/key_text.ts";
 import { assert } from "../../../lib/assert.ts";
@@ -35,14 +35,14 @@ const invalid = invalidRequestTo(
 type Fields = Readonly<Record<string, unknown>>;
 
 const bytesFields = (...names: readonly string[]): readonly string[] => names.flatMap((name) => [name, `${name}_b64`]);
-/** What each operation may have beside `op`. */
+/** The fields that each operation allows besides `op`. */
 export const fieldsOfOp: Readonly<Record<string, readonly string[]>> = {
   put: [...bytesFields("key", "value"), "lease"],
   get: bytesFields("key"),
   del: bytesFields("key", "prefix", "start", "end"),
   range: [...bytesFields("prefix", "start", "end"), "limit", "keys_only"],
 };
-/** What a comparison may have. */
+/** The fields that a comparison allows. */
 export const fieldsOfComparison = [
   ...bytesFields("key", "prefix", "start", "end", "value"),
   ...["target", "is", "number", "exists"],
@@ -133,7 +133,7 @@ function checkNames(what: string, fields: Fields, known: readonly string[]): voi
   if (unknown !== undefined) throw invalid(`${what} has no field ${JSON.stringify(unknown)}`);
 }
 
-/** What came of `txn`: the branch that was taken, and a result for each of its operations. `body` is that of its result. */
+/** The result of `txn`: the branch that ran, and a result for each of its operations. `body` is the encoded result. */
 export function txnResultJson(
   txn: Txn,
   { revision, body }: { readonly revision: number; readonly body: Uint8Array },

@@ -1,4 +1,4 @@
-/** The OpenAPI document of the service port, made of the routes that there are and of what openapi_operations.ts says about them. */
+/** Builds the OpenAPI document of the service port from the routes and their descriptions in operations.ts. */
 import { z } from "zod";
 import type { Served } from "../request/exchange.ts";
 import { statusOfCode } from "../request/http_errors.ts";
@@ -7,25 +7,25 @@ import { spaceNameForm } from "../../../lib/space_name.ts";
 import { type Content, type OperationDoc, operationDocs, type Parameter } from "./operations.ts";
 import { errorBody } from "./schemas.ts";
 
-/** What any request of a browser may be answered, and one that needs a right. */
+/** Possible for any request from a browser, and for any request that needs a permission. */
 const forbidden = 403;
-/** What any request may be answered that needs a user. */
+/** Possible for any request that needs a user. */
 const unauthorized = 401;
 
-/** What a request about a space other than `default` may be answered: it does not exist, or is full. */
+/** Possible for a request to a space other than `default`: the space does not exist, or is full. */
 const noSpace = 404;
 const full = 507;
 
-/** Where the shape of all errors is, in the document. */
+/** The reference to the error schema. */
 const errorRef = "#/components/schemas/Error";
 
-/** What the document needs to know of a route. */
+/** The properties of a route that the document needs. */
 export interface DocumentedRoute {
   readonly path: string;
   readonly methods: Readonly<Record<string, Pick<Served, "needs">>>;
-  /** Whether its writes take an `Idempotency-Key`. */
+  /** Whether its writes accept an `Idempotency-Key`. */
   readonly takesId?: true;
-  /** Whether it stands behind `/v1/spaces/{space}`, too. */
+  /** Whether the route also exists under `/v1/spaces/{space}`. */
   readonly inSpaces?: true;
 }
 
@@ -54,7 +54,7 @@ export function openapiDocument(routes: readonly DocumentedRoute[], version: str
   };
 }
 
-/** Needed where the cluster has users. */
+/** Required if authentication is enabled. */
 const securitySchemes = {
   basic: { type: "http", scheme: "basic" },
   token: { type: "http", scheme: "bearer", description: "from POST /v1/auth/token" },
@@ -161,6 +161,6 @@ function jsonSchema(shape: z.ZodType): Json {
       jsonSchema.$ref = `${errorRef}/properties/error`;
     },
   });
-  delete schema.$schema; // the document says which one it is
+  delete schema.$schema; // the document declares the schema dialect
   return schema;
 }

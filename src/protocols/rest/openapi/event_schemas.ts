@@ -1,4 +1,4 @@
-/** The shape of the events of `GET /v1/events`, made of their definition. */
+/** The schema of the events of `GET /v1/events`, derived from their definitions. */
 import { z } from "zod";
 import { type Fact, type Facts, kinds, snakeCase } from "../../../events/mod.ts";
 

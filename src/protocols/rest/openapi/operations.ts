@@ -1,6 +1,6 @@
 /**
- * What each route is for, what it takes and what it answers: one entry for each method of each route in routes.ts.
- * test/api/openapi_test.ts compares them with the routes and with real answers.
+ * The purpose, parameters and responses of each method of each route in routes.ts. test/api/openapi_test.ts compares
+ * these entries with the routes and with real responses.
  */
 import type { z } from "zod";
 import { transferBody } from "../cluster/cluster_routes.ts";
@@ -16,7 +16,7 @@ import { nodeEvent } from "./event_schemas.ts";
 import { joinOperationDocs } from "./join_operations.ts";
 import * as shapes from "./schemas.ts";
 
-/** A JSON Schema, as far as parameters need one. */
+/** The subset of JSON Schema that parameters need. */
 type Schema = Readonly<Record<string, unknown>>;
 
 export interface Parameter {
@@ -28,7 +28,7 @@ export type Content =
   | { readonly kind: "json"; readonly shape: z.ZodType }
   /** The raw bytes. */
   | { readonly kind: "bytes" }
-  /** Lines, under the media type that they have. */
+  /** Lines of text with the given media type. */
   | { readonly kind: "text"; readonly type: string }
   /** Server-sent events, whose data is JSON of this shape. */
   | { readonly kind: "events"; readonly shape: z.ZodType }
@@ -40,9 +40,9 @@ export interface OperationDoc {
   readonly query?: Readonly<Record<string, Parameter>>;
   readonly headers?: Readonly<Record<string, Parameter>>;
   readonly body?: Content;
-  /** By status: what an answer carries that is no error, one of these. */
+  /** The possible bodies of each successful response, by status. */
   readonly answers: Readonly<Record<number, readonly Content[]>>;
-  /** Statuses of the errors that belong to it. */
+  /** The statuses of the errors that are specific to this operation. */
   readonly errors: readonly number[];
 }
 
@@ -90,7 +90,7 @@ const hanging = {
 const json = (shape: z.ZodType): Content => ({ kind: "json", shape });
 const bytes: Content = { kind: "bytes" };
 
-/** By method and path, as routes.ts has them. */
+/** Keyed by method and path, as in routes.ts. */
 export const operationDocs: Readonly<Record<string, OperationDoc>> = {
   "GET /v1/kv/{key}": {
     summary: "Read one key",

@@ -1,6 +1,6 @@
 /**
- * The shapes of what requests and answers carry as JSON, for the OpenAPI document. Where a route has a table or a schema of
- * its own, the shape is made of that; the rest is held against real answers by test/api/openapi_test.ts.
+ * The JSON schemas of requests and responses, for the OpenAPI document. A schema is derived from the route's own table
+ * or schema if it has one. test/api/openapi_test.ts checks the others against real responses.
  */
 import { z } from "zod";
 import { backupStatusShape } from "../../../service/backup/schedule.ts";
@@ -18,7 +18,7 @@ const base64 = z.string().meta({ contentEncoding: "base64" });
 
 const duration = text.regex(/^\d+(\.\d+)?(ms|s|m|h|d)$/);
 
-/** Bytes as they come in JSON: the first where they are valid UTF-8, else the second. */
+/** The two JSON fields for bytes: the first for valid UTF-8, and the second otherwise. */
 function bytes(name: string): Record<string, z.ZodType> {
   return { [name]: text.optional(), [`${name}_b64`]: base64.optional() };
 }
@@ -26,7 +26,7 @@ function bytes(name: string): Record<string, z.ZodType> {
 const stamps = { create_revision: number, mod_revision: number, version: number, lease: number };
 const keyValue = z.object({ ...bytes("key"), ...bytes("value"), ...stamps });
 
-/** What every error is, here and on the command line. */
+/** The format of all errors, over HTTP and on the command line. */
 export const errorBody = z.object({
   error: z.object({
     code: z.enum([...Object.keys(statusOfCode), "INTERNAL"]),
@@ -84,7 +84,7 @@ export const history = z.object({
   below: number.optional().describe("the cursor for older versions, if there are more"),
 });
 
-/** The types of the fields that operations and comparisons may have; which have which, their own tables say. */
+/** The types of the fields of operations and comparisons. Their own tables list which fields each allows. */
 const fieldTypes: Readonly<Record<string, z.ZodType>> = {
   ...Object.fromEntries(["key", "value", "prefix", "start", "end"].flatMap((name) => Object.entries(bytes(name)))),
   if_rev: z.int().positive(),
@@ -99,7 +99,7 @@ const fieldTypes: Readonly<Record<string, z.ZodType>> = {
   ttl: duration,
 };
 
-/** What `names` may be, each of them left out or not. A name without a description may be anything, which the test forbids. */
+/** The schemas of `names`, all optional. A name without a description accepts any value, which the test forbids. */
 function fields(names: readonly string[]): Record<string, z.ZodType> {
   return Object.fromEntries(names.map((name) => [name, (fieldTypes[name] ?? z.unknown()).optional()]));
 }
@@ -142,7 +142,7 @@ export const txnResult = z.object({
   ),
 });
 
-/** What `POST /v1/leases` takes. */
+/** The body of `POST /v1/leases`. */
 export const grant = z.strictObject({ ttl: duration, id: z.int().positive().optional() });
 export const granted = z.object({ id: number, ttl_ms: number, revision: number });
 
@@ -387,5 +387,5 @@ export const unready = z.object({
   elsewhere: z.array(text).optional().describe("nodes to ask instead of one that was removed"),
 });
 
-/** Of an OpenAPI document only what tells that it is one. */
+/** Only the fields that identify an OpenAPI document. */
 export const document = z.looseObject({ openapi: text, info: z.looseObject({ title: text, version: text }) });

@@ -1,4 +1,4 @@
-/** One HTTP request on its way through a handler, and what handlers share. */
+/** The state of one HTTP request in a handler, and the types that handlers share. */
 import { invalidRequest } from "../../../lib/errors.ts";
 import type { ServerResponse } from "../../../net/http/response.ts";
 import type { ServerRequest, Upgrade } from "../../../net/http/types.ts";
@@ -14,11 +14,11 @@ export interface Route {
   readonly path: string;
   readonly matches: (path: string) => boolean;
   readonly methods: Readonly<Record<string, Served>>;
-  /** Whether it stands behind `/v1/spaces/{space}`, too, about that space. */
+  /** Whether the route also exists under `/v1/spaces/{space}`, for that space. */
   readonly inSpaces?: true;
   /** Whether the handler reads the local replica. A node that does not host the space relays the request to a host. */
   readonly needsReplica?: true;
-  /** Whether its writes take an `Idempotency-Key`. */
+  /** Whether its writes accept an `Idempotency-Key`. */
   readonly takesId?: true;
 }
 
@@ -31,10 +31,10 @@ export interface Exchange extends Call {
   readonly routes: readonly Route[];
 }
 
-/** Throws a {@link ProaError} for anything but an answer to what was asked. */
+/** Throws a {@link ProaError} for every error response. */
 export type Handler = (exchange: Exchange) => ServerResponse | Promise<ServerResponse>;
 
-/** A method of a route: made by one of the functions below, so that none is served without a word about who may use it. */
+/** A method of a route. Only the functions below create one, so every method declares its access requirement. */
 export interface Served {
   readonly needs: Need;
   readonly handler: Handler;
@@ -45,7 +45,7 @@ export const forUsers = (handler: Handler): Served => ({ needs: "user", handler 
 export const forKeys = (handler: Handler): Served => ({ needs: "keys", handler });
 export const forRoot = (handler: Handler): Served => ({ needs: "root", handler });
 
-/** The time that the request grants, from `X-Proa-Timeout-Ms`. */
+/** The timeout of the request, from `X-Proa-Timeout-Ms`. */
 export function timeoutOf(headers: RequestHeaders, limits: ServiceLimits): number {
   const text = headers.get("x-proa-timeout-ms");
   if (text === null) return limits.timeoutMsDefault;

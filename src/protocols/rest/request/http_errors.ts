@@ -1,7 +1,7 @@
 /** Maps error codes to HTTP statuses. */
 import type { ErrorCode, ProaError } from "../../../lib/errors.ts";
 
-/** The HTTP status of each code that a client can meet. */
+/** The HTTP status of each error code that a client can receive. */
 export const statusOfCode: Partial<Record<ErrorCode, number>> = {
   INVALID_REQUEST: 400,
   UNAUTHORIZED: 401,
@@ -36,7 +36,7 @@ export const statusOfCode: Partial<Record<ErrorCode, number>> = {
   OUTCOME_UNKNOWN: 504,
 };
 
-/** The HTTP status of an error; 500 for what only a bug can bring here. */
+/** The HTTP status of an error; 500 for errors that only a bug can cause here. */
 export function statusOf(error: ProaError): number {
   return statusOfCode[error.code] ?? 500;
 }

@@ -1,4 +1,4 @@
-/** Answers: what all of them carry, and the forms that they have. */
+/** The common headers and the forms of responses. */
 import type { ProaError } from "../../../lib/errors.ts";
 import { ServerResponse } from "../../../net/http/response.ts";
 import type { ServedGroup } from "../../../service/group.ts";
@@ -10,10 +10,10 @@ export type ResponseHeaders = Readonly<Record<string, string>>;
 /** The node that responds, and the space that the response is about. */
 type Responder = ServedGroup & { readonly router?: Router };
 
-/** For an answer whose end is not known when it begins. */
+/** For a response whose length is not known in advance. */
 export const streamed: ResponseHeaders = { "transfer-encoding": "chunked" };
 
-/** The node's view of a space, as every answer carries it. */
+/** The node's view of a space, which every response carries. */
 export function viewHeaders({ node, group, router }: Responder): ResponseHeaders {
   const name = { "x-proa-node": String(node.id) };
   const view = node.hosts(group) ? node.view(group) : router?.viewOf(group);
@@ -48,19 +48,19 @@ export function bytesResponse(from: Responder, answer: Answer, value: Uint8Array
   });
 }
 
-/** For an answer that is all said in its headers. */
+/** For a response without a body. */
 export function emptyResponse(from: Responder, { status, headers }: Answer): ServerResponse {
   return new ServerResponse(null, { status, headers: { ...viewHeaders(from), ...headers } });
 }
 
-/** `status` where the code alone does not say it. */
+/** `status` overrides the status that follows from the error code. */
 export function errorResponse(
   from: Responder,
   error: ProaError,
   { status = statusOf(error), headers = {} }: Partial<Answer> = {},
 ): ServerResponse {
   const retry: ResponseHeaders = status === 503 || error.passing ? { "retry-after": "1" } : {};
-  // Basic would make browsers ask for a password themselves, and keep it.
+  // A Basic challenge would make browsers prompt for a password and store it.
   const challenge: ResponseHeaders = status === 401 ? { "www-authenticate": 'Bearer realm="proa"' } : {};
   return jsonResponse(from, { status, headers: { ...retry, ...challenge, ...headers } }, error);
 }

@@ -1,6 +1,6 @@
 /**
- * What a request asks for: its path and its query, taken from the URL as text. Not through `URL`, which would fold dot
- * segments, so that a key would silently become another one.
+ * Parses the path and query of a request as text. `URL` is avoided because it resolves dot segments, which would
+ * silently change a key.
  */
 import { percentDecode } from "../../../client/keys/key_text.ts";
 import type { ProaError } from "../../../lib/errors.ts";
@@ -10,7 +10,7 @@ import { nearest } from "../../../lib/suggestion.ts";
 export interface Target {
   /** Undecoded, beginning with `/`. */
   readonly path: string;
-  /** What follows the `?`, undecoded; empty without one. */
+  /** The undecoded text after `?`; empty if there is no query. */
   readonly query: string;
 }
 
@@ -30,7 +30,7 @@ export function parseTarget(url: string): Target {
 /** Query parameters by name, undecoded. */
 export type Query = ReadonlyMap<string, string>;
 
-/** Reads a query in which each of the names in `known` may stand once, and nothing else. */
+/** Parses a query. Only the names in `known` are allowed, each at most once. */
 export function parseQuery(query: string, known: readonly string[]): Query {
   const parameters = new Map<string, string>();
   for (const part of query.split("&")) {
@@ -50,7 +50,7 @@ export function bytesParameter(query: Query, name: string): Uint8Array<ArrayBuff
   return text === undefined ? null : decodedBytes(text.replaceAll("+", "%20"), `the query parameter ${name}`);
 }
 
-/** The bytes that `text` stands for; `what` it is, for the error. */
+/** Percent-decodes `text`. `what` names it in the error. */
 export function decodedBytes(text: string, what: string): Uint8Array<ArrayBuffer> {
   const bytes = percentDecode(text);
   if (bytes === null)

@@ -1,4 +1,4 @@
-/** Requests whose path names a space: the routes of `default`, behind `/v1/spaces/NAME`. */
+/** Requests whose path names a space: the routes of `default`, under `/v1/spaces/NAME`. */
 import { utf8Text } from "../../../client/keys/key_text.ts";
 import { pathInSpace, spaceInPath } from "../../../client/space_path.ts";
 import { ProaError } from "../../../lib/errors.ts";
@@ -10,33 +10,34 @@ import type { Exchange, Route } from "../request/exchange.ts";
 import { errorResponse } from "../request/responses.ts";
 import { decodedBytes } from "../request/target.ts";
 
-/** A request as the space sees it that its path names. */
+/** A request target, relative to the space that its path names. */
 export interface SpaceTarget {
   readonly name: string;
-  /** What the rest of the path means in `default`. */
+  /** The equivalent path for `default`. */
   readonly path: string;
 }
 
-/** Null for a path that names no space. Throws INVALID_REQUEST where the name has a broken escape. */
+/** Null if the path names no space. Throws INVALID_REQUEST if the name has an invalid escape. */
 export function spaceTargetOf(path: string): SpaceTarget | null {
   const found = spaceInPath(path);
   if (found === null) return null;
   return { name: utf8Text(decodedBytes(found.space, "the name of the space")) ?? found.space, path: found.path };
 }
 
-/** Where a route stands for a space other than `default`, as in the documentation. */
+/** The path of a route for a space other than `default`, as the documentation writes it. */
 export function pathInSpaces({ path }: Pick<Route, "path">): string {
   return pathInSpace(path, "space").replace("/space/", "/{space}/");
 }
 
-/** Answers as `route` does in the space `name`, here or at a node that hosts it. */
+/** Serves `route` in the space `name`, on this node or on a host of the space. */
 export async function answerInSpace(
   exchange: Exchange,
   { name, route }: { readonly name: string; readonly route: Route },
   answer: (exchange: Exchange, route: Route) => Promise<ServerResponse>,
 ): Promise<ServerResponse> {
   const { context } = exchange;
-  if (exchange.request.method === "OPTIONS") return answer(exchange, route); // else browsers of other nodes would not learn what is wrong
+  // Otherwise pages from other nodes could not read the error.
+  if (exchange.request.method === "OPTIONS") return answer(exchange, route);
   const space = await spaceNamed(exchange, name);
   if (context.node.hosts(space.id)) return answer({ ...exchange, context: context.spaces.contextOf(space) }, route);
   if (exchange.forwardedTo !== undefined) {
@@ -46,7 +47,7 @@ export async function answerInSpace(
   return answer({ ...exchange, context: { ...context, space: name, group: space.id } }, route);
 }
 
-/** Throws NO_SPACE where there is none, which names the others: to users alone. */
+/** Throws NO_SPACE if the space does not exist. Only authenticated users get the list of spaces in that error. */
 async function spaceNamed(exchange: Exchange, name: string): Promise<NamedSpace> {
   const { spaces } = exchange.context;
   const known = spaces.named(name);

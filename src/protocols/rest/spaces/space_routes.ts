@@ -1,4 +1,4 @@
-/** `/v1/spaces`: which spaces there are, who has them, and how full they are (docs/operating/spaces.md). */
+/** `/v1/spaces`: the spaces, their hosts and their usage (docs/operating/spaces.md). */
 import { z } from "zod";
 import { utf8Text } from "../../../client/keys/key_text.ts";
 import { invalidRequest } from "../../../lib/errors.ts";
@@ -70,10 +70,10 @@ export const deleteSpace: Handler = async (exchange) => {
   return jsonResponse(exchange.context, { status: 200 }, { removed: name });
 };
 
-/** What the cluster is founded with. */
+/** The space `default`, which every cluster starts with. */
 const ofCluster: Space = { id: groupZero, name: defaultSpace, founders: [], voters: null, quotaBytes: 0 };
 
-/** What this node knows of a space: of one that it does not have, no more than the directory says. */
+/** This node's view of a space. For a space that it does not host, only the directory entry is known. */
 function spaceJson(
   { context: { node } }: Exchange,
   { id, name, founders, voters: wanted, quotaBytes }: Space,
@@ -85,7 +85,7 @@ function spaceJson(
   return { ...common, voters: members.voters, leader, term, revision, keys, bytes: node.view(id).bytes };
 }
 
-/** What is known of spaces: of those that this node does not have, what their members say in time. */
+/** Describes spaces. For spaces that this node does not host, uses the reports that their members send in time. */
 async function shown(
   exchange: Exchange,
   spaces: readonly Space[],

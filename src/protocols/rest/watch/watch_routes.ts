@@ -1,4 +1,6 @@
-/** `GET /v1/watch`: changes as server-sent events, one for each revision, read from the history as fast as the client takes them. */
+/**
+ * `GET /v1/watch`: changes as server-sent events, one for each revision, read from the history at the client's pace.
+ */
 import { futureWatch } from "../../../client/call_errors.ts";
 import { eventJson } from "../../../client/watch/event_json.ts";
 import { invalidRequestTo, ProaError } from "../../../lib/errors.ts";
@@ -46,7 +48,7 @@ export const getWatch: Handler = async (exchange) => {
     context.access.problemWithQuery(caller, { ...wanted, from: place }, context.space),
   );
   const watch = new Watch({ ...wanted, from: place }, { withProgress, state }, exchange);
-  if (request.method !== "HEAD") await watch.begin(); // so that what cannot begin is refused like any other request
+  if (request.method !== "HEAD") await watch.begin(); // so a watch that cannot start gets an ordinary error response
   const headers = {
     ...viewHeaders(context),
     "content-type": "text/event-stream",
@@ -57,19 +59,25 @@ export const getWatch: Handler = async (exchange) => {
   return new ServerResponse(request.method === "HEAD" ? null : watch.stream(), { status: 200, headers });
 };
 
-/** What precedes the changes; null: nothing, as for a client that has seen it and reconnects. */
+/**
+ * The initial state that precedes the changes; null if there is none, as for a client that reconnects after receiving
+ * it.
+ */
 async function stateOf(exchange: Exchange, query: Query, wanted: KeyRange & Pick<ChangesQuery, "only">) {
   if (choiceParameter(query, "initial", booleans) !== "true") return null;
   if (query.has("from")) throw invalid("from and initial are mutually exclusive");
   if (exchange.request.headers.has("last-event-id")) return null;
-  const { start, end } = wanted.only === "delete" ? noKeys : wanted; // what is there was put
+  const { start, end } = wanted.only === "delete" ? noKeys : wanted; // existing keys count as puts
   return WatchState.begin(exchange, { start, end });
 }
 
-/** A range without a key. */
+/** An empty range. */
 const noKeys = { start: Uint8Array.of(0), end: Uint8Array.of(0) };
 
-/** The interval of keep-alive comments while nothing changes: shorter than what proxies and clients take for a dead connection. Milliseconds. */
+/**
+ * The interval of keep-alive comments on an idle stream. It is shorter than the idle timeouts of proxies and clients.
+ * Milliseconds.
+ */
 const quietMs = 3000;
 
 /** One stream: its position, and its next event. */
@@ -78,7 +86,7 @@ class Watch {
   private readonly withProgress: boolean;
   private state: WatchState | null;
   private query: ChangesQuery;
-  /** What was read before the stream began. */
+  /** The changes that were read before the stream began. */
   private first: ChangesAnswer | null = null;
   private cancelPoll: () => void = () => undefined;
   private reported: number;
@@ -100,7 +108,7 @@ class Watch {
     this.first = await this.poll(1);
   }
 
-  /** Written as the client reads: nothing is kept for one that does not. */
+  /** Produced on demand, so nothing is buffered for a client that does not read. */
   stream(): ReadableStream<Uint8Array<ArrayBuffer>> {
     return new ReadableStream(
       {
@@ -145,7 +153,8 @@ class Watch {
       const { context, caller, label } = this.exchange;
       this.cancelPoll = watchChanges(context, { query: this.query, timeoutMs, caller, label }, (outcome) => {
         if (outcome.kind === "failed") reject(outcome.error);
-        else resolve(readChangesAnswer(new Uint8Array(outcome.body))); // a copy: the body is only lent
+        // Copied, because the body is valid only during the callback.
+        else resolve(readChangesAnswer(new Uint8Array(outcome.body)));
       });
     });
   }
@@ -153,7 +162,10 @@ class Watch {
 
 const utf8 = new TextEncoder();
 
-/** One event for each revision. One that continues in the next portion has `more` and no id, so that no client takes it for complete. */
+/**
+ * One event for each revision. A revision that continues in the next batch has `more` and no id, so that no client
+ * treats it as complete.
+ */
 function revisionsText(changes: readonly Change[], next: ChangesPlace): string {
   let text = "";
   for (let at = 0; at < changes.length;) {
@@ -185,7 +197,10 @@ function rangeOf(query: Query): KeyRange {
   return { start: start ?? new Uint8Array(0), end };
 }
 
-/** The first wanted revision: after the last event that the client has seen, else as the query says; null: from now on. */
+/**
+ * The first revision to send: the one after the client's last event, or else the one in the query. Null means from now
+ * on.
+ */
 function fromOf(query: Query, headers: RequestHeaders): number | null {
   const seen = headers.get("last-event-id");
   if (seen !== null) return revisionOf(seen, "Last-Event-ID") + 1;

@@ -25,7 +25,7 @@ export class WatchState {
     this.page = first;
   }
 
-  /** Reads the first page. Rejects as every read does. */
+  /** Reads the first page. Rejects like any other read. */
   static async begin(exchange: Exchange, range: KeyRange): Promise<WatchState> {
     return new WatchState(exchange, range, await readPage(exchange, range, null));
   }
@@ -34,7 +34,10 @@ export class WatchState {
     return this.page.revision;
   }
 
-  /** The next event, and whether it was the last: only that has an id, so that a stream that ended before it starts again from the first. */
+  /**
+   * The next event, and whether it is the last. Only the last has an id, so an interrupted stream restarts from the
+   * first.
+   */
   async next(): Promise<{ readonly text: string; readonly isLast: boolean }> {
     const { revision, events, next } = this.page;
     const isLast = next === null;
