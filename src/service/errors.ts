@@ -17,7 +17,7 @@ const verbs: Record<RequestKind, string> = {
 
 const tryAgain = "nothing was changed: try again";
 
-/** The error for a request that `node` refused, and that is not tried again. */
+/** The error for a request that `node` rejected, and that is not retried. */
 export function refusalError(
   kind: RequestKind,
   { reason, leader }: Pick<Refusal, "reason" | "leader">,
@@ -44,21 +44,21 @@ export function refusalError(
   }
 }
 
-/** What a removed node answers. */
+/** The error reason of a removed node. */
 export const hasLeft = "this node has left the cluster permanently";
 
-/** The service ports of the other nodes, as far as `node` knows: what it knew last, if it has left. */
+/** The service ports of the other nodes. A removed node returns its last known list. */
 export function otherEndpoints(node: NodeAddresses): readonly string[] {
   return node.servers.filter(({ id }) => id !== node.id).map(({ service }) => service);
 }
 
-/** Why a held request could not go anywhere. */
+/** Why a held request could not be routed. */
 export type HeldReason =
   | { readonly kind: "refused"; readonly reason: RefusalReason }
   /** `why` the connection to the leader failed. */
   | { readonly kind: "unreachable"; readonly leader: NodeId; readonly why: string };
 
-/** The error for a request that waited for a leader until its time was up. */
+/** The error for a request that timed out while it waited for a leader. */
 export function heldError(kind: RequestKind, held: HeldReason, timeoutMs: number): ProaError {
   const action = `Cannot ${verbs[kind]}`;
   const hint = "proa cluster status";
@@ -79,7 +79,7 @@ export function heldError(kind: RequestKind, held: HeldReason, timeoutMs: number
 export type UnknownReason =
   | { readonly kind: "leadershipLost" | "stopping" }
   | { readonly kind: "timeout"; readonly timeoutMs: number }
-  /** `why` the connection over which it was handed to the leader gave no answer. */
+  /** `why` is the reason that the connection to the leader returned no response. */
   | { readonly kind: "connection"; readonly leader: NodeId; readonly why: string };
 
 /** The error for a write that was proposed, and that may or may not take effect. */
@@ -102,7 +102,7 @@ function unknownText(reason: UnknownReason): string {
   }
 }
 
-/** The error for a request whose id was used by another one before. */
+/** The error for a request whose id was already used by a different request. */
 export function reusedError(): ProaError {
   return new ProaError("REQUEST_REUSED", "Cannot write: the request id was used before, for another request", {
     hint: "nothing was changed: repeat the original request exactly, or use a new id",
@@ -124,7 +124,9 @@ export function readTimeoutError(
   return new ProaError(code, `Cannot read: ${asked} did not confirm the read within ${timeoutMs} ms`, { hint });
 }
 
-/** The error for a transfer to node `to` that made another one the leader: the same request moves it on from there. */
+/**
+ * The error for a transfer to node `to` that elected another node. Repeating the request transfers from the new leader.
+ */
 export function otherLeaderError(leader: NodeId, to: NodeId): ProaError {
   return new ProaError("TRANSFER_REFUSED", `Cannot transfer leadership to node ${to}: node ${leader} was elected`, {
     hint: `try again: proa leader transfer --to ${to}`,
@@ -132,13 +134,13 @@ export function otherLeaderError(leader: NodeId, to: NodeId): ProaError {
   });
 }
 
-/** Why a node cannot become the leader that its group does not know. */
+/** Why a node that is not in the group cannot become its leader. */
 function unknownTarget(to: NodeId | null, { servers }: NodeAddresses): string {
   if (to === null) return "there is no other voter";
   return servers.some(({ id }) => id === to) ? `node ${to} does not host the space` : `there is no node ${to}`;
 }
 
-/** The error for a leader transfer that did not end well. */
+/** The error for a failed leader transfer. */
 export function transferError(
   outcome: Exclude<TransferOutcome, { kind: "transferred" }>,
   node: NodeAddresses,

@@ -1,9 +1,11 @@
-/** Which Raft group a request is about: each space has one of its own. */
+/** The Raft group of a request. Each space has its own group. */
 import type { NodeService } from "../node/mod.ts";
 import type { GroupId } from "../raft/mod.ts";
 import { defaultSpace } from "../wire/mod.ts";
 
-/** The group of the space `default`. What is about the whole cluster is said there: users, members, the directory of spaces. */
+/**
+ * The group of the space `default`. It also stores the cluster-wide state: users, members and the directory of spaces.
+ */
 export const groupZero: GroupId = 0;
 
 /** A node as it serves one space. */
@@ -12,7 +14,7 @@ export interface ServedGroup {
   readonly group: GroupId;
 }
 
-/** The name of the space that has this group; empty where there is none. */
+/** The name of the space of this group; empty if there is no such space. */
 export function spaceOf({ node, group }: ServedGroup): string {
   return group === groupZero ? defaultSpace : (node.spaces.byId(group)?.name ?? "");
 }

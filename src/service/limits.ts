@@ -3,7 +3,7 @@
 export interface ServiceLimits {
   /** The memory that the process must stay under. */
   readonly memoryLimitBytes: number;
-  /** How long a request waits for a leader and a quorum unless it says otherwise: a few elections. Milliseconds. */
+  /** The default time that a request waits for a leader and a quorum. It covers a few elections. Milliseconds. */
   readonly timeoutMsDefault: number;
   /** The longest wait that a request may ask for, so that no client parks requests here. Milliseconds. */
   readonly timeoutMsMax: number;
@@ -11,29 +11,32 @@ export interface ServiceLimits {
   readonly valueBytesMax: number;
   /** The largest JSON body, far above the few fields that one holds. Bytes. */
   readonly jsonBytesMax: number;
-  /** The largest body of a batch of operations: what fits into a message of the binary protocol, in base64. Bytes. */
+  /** The largest body of a batch of operations: the size of a binary protocol message, in base64. Bytes. */
   readonly batchBytesMax: number;
   /** The keys and values in the response to a batch, as JSON. Bytes. */
   readonly batchResponseBytesMax: number;
   /** The keys and values in an etcd response that is assembled in memory. Bytes. */
   readonly rangeResponseBytesMax: number;
-  /** Request bodies that are being received, together: what slow or many uploads can hold in memory. Bytes. */
+  /** The total size of request bodies being received, which bounds the memory of slow or concurrent uploads. Bytes. */
   readonly receivingBytesMax: number;
   /** The largest WebSocket message: a batch must fit into one log entry. Bytes. */
   readonly messageBytesMax: number;
   /** Queries in one message, and operations in one batch: each may be answered with a value of the largest size. */
   readonly queriesMax: number;
-  /** What a connection may leave unread before it is closed as too slow. Bytes. */
+  /** The unread output at which a connection is closed as too slow. Bytes. */
   readonly unreadBytesMax: number;
-  /** Requests kept here: there is no leader, or they were forwarded and are not answered yet. */
+  /** The limit on requests that wait for a leader, or that were forwarded and wait for a response. */
   readonly heldRequestsMax: number;
   /** The same in bytes of commands and queries. */
   readonly heldBytesMax: number;
   /** Waiting polls per space, and watches per etcd port. An idle watch costs only memory. */
   readonly watchersMax: number;
-  /** Clients that may follow the events of this node at once: each has every new event written for it. */
+  /** The limit on concurrent event streams. Every new event is written to each stream. */
   readonly eventStreamsMax: number;
-  /** Snapshots that may be sent at once: each keeps the old versions of what changes meanwhile, up to a second copy of the store. */
+  /**
+   * The limit on concurrent snapshot downloads. Each retains the old versions of changed keys, up to a second copy of
+   * the store.
+   */
   readonly snapshotsMax: number;
   /** How long a client may read nothing of a snapshot before it is disconnected. Milliseconds. */
   readonly snapshotPauseMsMax: number;
@@ -81,8 +84,8 @@ export function serviceLimitsFor(memoryLimitBytes: number): ServiceLimits {
 }
 
 /**
- * How long the node itself waits for a result when a client waits `timeoutMs`: a tenth less, at most 250 ms, so that the answer
- * arrives before the client gives up, also on a busy machine. A node that a request is forwarded to does the same with what is left.
+ * How long the node waits for a result when a client waits `timeoutMs`. The margin is 10%, at most 250 ms, so that the
+ * response arrives before the client gives up, even on a busy machine. Each forwarding hop subtracts its own margin.
  */
 export function nodeTimeoutMs(timeoutMs: number): number {
   return timeoutMs - Math.min(250, timeoutMs / 10);

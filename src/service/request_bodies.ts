@@ -10,7 +10,7 @@ export interface BodyRequest {
   readonly action: string;
   readonly what: string;
   readonly bytesMax: number;
-  /** When the body must be here, on the clock of the receiver. */
+  /** The deadline for receiving the body, on the receiver's clock. */
   readonly deadline: number;
 }
 
@@ -25,7 +25,10 @@ export class BodyReceiver {
     this.limits = limits;
   }
 
-  /** The whole body, which the caller owns. Throws TOO_LARGE, OVERLOADED, or INVALID_REQUEST where it does not arrive, or is not the whole as it is. */
+  /**
+   * The whole body, which the caller owns. Throws TOO_LARGE, OVERLOADED, or INVALID_REQUEST if the body does not
+   * arrive, or is compressed or partial.
+   */
   async receive(request: ServerRequest, wanted: BodyRequest): Promise<Uint8Array> {
     refuseCoded(request, wanted);
     const declared = Number(request.headers.get("content-length"));
@@ -65,15 +68,21 @@ export class BodyReceiver {
   }
 }
 
-/** The JSON value of a received body; undefined where it is text and not JSON. Throws INVALID_REQUEST where it is no text, or nested too deep. */
+/**
+ * Parses a received body as JSON; undefined if it is text but not JSON. Throws INVALID_REQUEST if it is not text, or is
+ * nested too deeply.
+ */
 export function jsonOfBody(bytes: Uint8Array, { action, what }: Pick<BodyRequest, "action" | "what">): unknown {
   const reading = readJson(bytes);
   if (reading.ok) return reading.value;
-  if (reading.cause === "syntax") return undefined; // the caller shows what it expected
+  if (reading.cause === "syntax") return undefined; // the caller reports the expected format
   throw invalidRequest(action, `${what} cannot be read: ${reading.reason}`);
 }
 
-/** Refuses what would be stored as something else than the client means: a compressed value has lost its header when it is read, and a part would replace the whole. */
+/**
+ * Rejects bodies that would be stored incorrectly. A compressed value would later be served without its encoding
+ * header, and a partial body would replace the whole value.
+ */
 function refuseCoded({ headers }: ServerRequest, { action, what }: BodyRequest): void {
   const coding = headers.get("content-encoding")?.trim() ?? "";
   if (!/^(?:identity)?$/i.test(coding))
@@ -95,7 +104,7 @@ function overloaded(wanted: BodyRequest): ProaError {
   });
 }
 
-/** The client disconnected or broke the rules of HTTP: no runtime has an error of its own for either. */
+/** The client disconnected or violated HTTP. No runtime has a distinct error for either case. */
 function brokenOff(wanted: BodyRequest, cause: unknown): ProaError {
   return new ProaError("INVALID_REQUEST", `Cannot ${wanted.action}: ${wanted.what} was interrupted`, { cause });
 }

@@ -1,8 +1,8 @@
-/** How the node was started, as `GET /v1/machine` tells it. */
+/** The node's startup settings, as `GET /v1/machine` reports them. */
 
-/** Names are those of the answer. */
+/** The field names match the response. */
 export interface StartFacts {
-  /** Where it listens, as `host:port`. */
+  /** The listen address, as `host:port`. */
   readonly replicate: string;
   readonly service: string;
   readonly directory: string;
@@ -10,6 +10,6 @@ export interface StartFacts {
   readonly heartbeat_ms: number;
   /** Whether clients are served only with a certificate. */
   readonly needs_certificate: boolean;
-  /** Whether it breaks its links when it is told to. */
+  /** Whether the node accepts injected link faults. */
   readonly takes_faults: boolean;
 }

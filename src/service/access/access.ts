@@ -1,7 +1,7 @@
 /**
- * Who may do what at this service port. A decision rests on the rules as this node has applied them; before a client is refused, the
- * node makes sure that it knows the newest, so that nobody is refused what was just allowed. What was allowed by rules that are
- * outdated by the time it takes effect is checked again: reads before they are answered, writes by the stamp of their entry.
+ * Authentication and authorization for the service port. Decisions use the policy that this node has applied. Before a
+ * denial, the node catches up with the newest policy, so that a recent grant is honored. A request is authorized again
+ * if the policy changes before it takes effect: a read before its response, and a write by the stamp of its log entry.
  */
 import type { AuditLog } from "../../auth/audit_log.ts";
 import { PasswordChecks } from "../../auth/password_checks.ts";
@@ -45,12 +45,12 @@ import { Caller, type Credentials, type Identity } from "./caller.ts";
 import type { Need } from "./need.ts";
 import { SlidingTokens } from "./sliding_tokens.ts";
 
-/** How long a node waits for the newest rules before it refuses by those that it has. Milliseconds. */
+/** How long a node waits for the newest policy before it denies a request under its current policy. Milliseconds. */
 const freshWithinMs = 1000;
-/** How long what a node says of a client counts at another one; their clocks may differ by half of that. Milliseconds. */
+/** The lifetime of a delegation token. The clocks of two nodes may differ by half of it. Milliseconds. */
 const proofMs = 10 * 60_000;
 
-/** A range without a key: its answer needs no right, and is as new as any. */
+/** A query for an empty range. It needs no permission, and is as fresh as any other read. */
 const nothing = ((): Uint8Array => {
   const writer = new ByteWriter();
   writeRange(writer, { start: Uint8Array.of(0), end: Uint8Array.of(0), limit: 1, keysOnly: true });
@@ -87,7 +87,7 @@ export class Access {
     return this.node.rules(groupZero);
   }
 
-  /** What a client may do now; or why it has not proved who it is. */
+  /** The client's current permissions, or the reason why it is not authenticated. */
   rightsOf(caller: Caller, space = defaultSpace): Rights | ProaError {
     const { rules } = this;
     if (!rules.enabled) return Rights.all;
@@ -109,7 +109,9 @@ export class Access {
     return rights;
   }
 
-  /** Why a client is not given what a route needs; null: it is. Right where the rules of this node are the newest. */
+  /**
+   * Why a client does not meet a route's requirement; null if it does. Accurate only if this node's policy is current.
+   */
   problemWithNeed(caller: Caller, need: Need): ProaError | null {
     if (need === "nothing" || !this.rules.enabled) return null;
     const rights = this.rightsOf(caller);
@@ -142,7 +144,9 @@ export class Access {
     return lack === null ? null : forbidden(caller.user ?? "", lack, { rules: this.rules, rights, space });
   }
 
-  /** Why an answer may not leave, although its question was allowed: it names keys of a lease that the client may not read. */
+  /**
+   * Why the response to an authorized query must be withheld: it lists keys of a lease that the client may not read.
+   */
   problemWithAnswer(
     caller: Caller,
     {
@@ -167,13 +171,16 @@ export class Access {
     return null;
   }
 
-  /** The commands as they are written to the log: those whose keys show only there say whose they are. */
+  /**
+   * The commands as they are written to the log. Commands whose keys are known only at apply time carry the user or the
+   * user's permissions.
+   */
   asUser(caller: Caller, commands: Uint8Array, space = defaultSpace): Uint8Array {
     const { user } = caller;
     const { rules } = this;
     if (!rules.enabled || user === null || !touchesLeases(commands)) return commands;
     const known = rules.users.get(user);
-    const isElsewhere = space !== defaultSpace; // its store does not know the users
+    const isElsewhere = space !== defaultSpace; // the stores of other spaces have no access policy
     if (isElsewhere && known !== undefined && rules.rightsOf(known, space).isRoot) return commands;
     const writer = new ByteWriter(commands.length + 128);
     let start = 0;
@@ -187,7 +194,7 @@ export class Access {
     return writer.take();
   }
 
-  /** Learns the newest rules, and looks again at what the client has shown. Call it before a refusal. */
+  /** Catches up with the newest policy and checks the client's credentials again. Call it before a denial. */
   renew(caller: Caller): Promise<void> {
     return (caller.renewal ??= this.renewNow(caller).finally(() => {
       caller.renewal = null;
@@ -199,7 +206,10 @@ export class Access {
     if (caller.checkedBy !== this.rules && !(this.rightsOf(caller) instanceof Rights)) await this.identify(caller);
   }
 
-  /** Calls `done` once `problemWith` finds nothing with the client: at once as a rule; else with what it finds by the newest rules. */
+  /**
+   * Calls `done` synchronously if `problemWith` finds no problem. Otherwise checks again under the newest policy, and
+   * passes on that result.
+   */
   decide(
     caller: Caller,
     problemWith: (caller: Caller) => ProaError | null,
@@ -219,7 +229,7 @@ export class Access {
     return caller;
   }
 
-  /** Looks at what a client shows, where the cluster has users. */
+  /** Verifies a client's credentials, if authentication is enabled. */
   async identify(caller: Caller): Promise<void> {
     const { rules } = this;
     if (!rules.enabled) return;
@@ -228,7 +238,7 @@ export class Access {
     caller.checkedBy = identity.kind === "nobody" && identity.passing === true ? null : rules;
   }
 
-  /** The client for which another node at `from` forwards a request, as far as `proof` proves that. */
+  /** The client for which the node at `from` forwards a request, as identified by the delegation token `proof`. */
   callerOfProof(proof: string, from: string): Caller {
     const caller = new Caller(from, { authorization: `Bearer ${proof}`, commonName: null });
     caller.identity = this.identityOfToken(proof);
@@ -280,7 +290,7 @@ export class Access {
       : { ...claims, kind: "user", lifetime, isForwarded: claims.kind === "forwarded" };
   }
 
-  /** Where a name and a password are right: the user that they are of. */
+  /** Verifies a name and password, and returns the resulting identity. */
   async identityOfPassword(name: string, password: string, from: string): Promise<Identity> {
     const user = this.rules.users.get(name);
     const check = await this.passwords.check(name, password, user, from);
@@ -296,7 +306,7 @@ export class Access {
     }
   }
 
-  /** A token of `user` for so long. */
+  /** Issues a token for `user` that is valid for `ttlMs`. */
   tokenOf({ name, since }: User, ttlMs: number, { slides = false } = {}): string {
     return writeToken(
       { kind: "user", name, since, expiresAt: Date.now() + ttlMs, ...(slides && { idleMs: ttlMs }) },
@@ -304,7 +314,10 @@ export class Access {
     );
   }
 
-  /** What tells another node who asks; null where no cluster secret exists yet. */
+  /**
+   * The delegation token that identifies `caller` to another node; null if authentication is disabled or the caller is
+   * anonymous.
+   */
   proofOf(caller: Caller): string | null {
     const { rules } = this;
     if (!rules.enabled) return null;
@@ -318,13 +331,13 @@ export class Access {
     return token;
   }
 
-  /** What a request to another node carries, so that it knows who asks: without `caller` this node. */
+  /** The headers that identify `caller` to another node. Default: this node itself. */
   headersFor(caller: Caller = ownCaller): Readonly<Record<string, string>> {
     const proof = caller.user === null ? this.proofOf(caller) : this.lastingProofOf(caller);
     return proof === null ? {} : { authorization: `Bearer ${proof}` };
   }
 
-  /** The response may be a stream, so this proof ends with the client's token, or else when it is no longer used. */
+  /** The response may be a stream, so this token expires with the client's token, or otherwise when it is idle. */
   private lastingProofOf(caller: Caller): string | null {
     const { identity } = caller;
     const claims = this.rules.enabled ? this.claimsOf(caller, Date.now() + proofMs) : null;
@@ -352,8 +365,8 @@ export class Access {
   }
 
   /**
-   * Resolves once this node has applied every change of the rules, and of the directory of spaces, that was acknowledged before; or after a
-   * moment, where it cannot.
+   * Resolves once this node has applied all acknowledged changes to the policy and to the directory of spaces, or after
+   * a short timeout.
    */
   catchUp(): Promise<void> {
     return new Promise((resolve) => {
@@ -366,14 +379,14 @@ export class Access {
   }
 }
 
-/** Whether all that is to be changed is the password of the client itself. */
+/** Whether the commands change only the client's own password. */
 function isOwnPassword({ user }: Caller, commands: Uint8Array): boolean {
   const cursor = new CommandCursor(commands);
   if (!cursor.next() || cursor.kind !== "rules" || cursor.end !== commands.length) return false;
   return decodeRules(cursor.body()).every((change) => change.kind === "setPassword" && change.name === user);
 }
 
-/** This node, where it asks others of its own accord. */
+/** The identity of this node for requests on its own behalf. */
 export const ownCaller = ((): Caller => {
   const caller = new Caller("", { authorization: null, commonName: null });
   caller.identity = { kind: "node" };

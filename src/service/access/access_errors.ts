@@ -1,4 +1,4 @@
-/** Why a client is not served: it has not proved who it is (401), or may not do what it asks for (403). */
+/** The errors for a client that is not authenticated (401) or not authorized (403). */
 import type { Lack } from "../../auth/permits.ts";
 import type { Rights } from "../../auth/rights.ts";
 import { rootRole, type Rules } from "../../auth/rules.ts";
@@ -16,7 +16,7 @@ export function unauthorized(reason: string, hint = signIn): ProaError {
 
 export const noUser = (): ProaError => unauthorized("authentication is required");
 
-/** The same for a name that does not exist, so that nobody learns which do. */
+/** An unknown name gets the same error, so that user names are not revealed. */
 export const wrongPassword = (): ProaError =>
   unauthorized("the name or the password is wrong", "an administrator can set a new password: proa user passwd NAME");
 
@@ -50,7 +50,7 @@ export const busy = (): ProaError =>
     hint: "try again, or get a token and reuse it: POST /v1/auth/token",
   });
 
-/** The error for a user that lacks a right, which it names. */
+/** The error for a missing permission, which it names. */
 export function forbidden(
   user: string,
   lack: Lack,

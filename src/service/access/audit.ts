@@ -117,7 +117,7 @@ function outcomeOf(problem: ProaError | null): AuditFacts {
   return { outcome: problem.applied === "unknown" ? "unknown" : "failed", code: problem.code };
 }
 
-/** What each command does to which keys; never a value. */
+/** The operation and keys of each command, without values. */
 function operationsOf(commands: Uint8Array): readonly AuditFacts[] {
   const found: AuditFacts[] = [];
   for (const cursor = new CommandCursor(commands); cursor.next();) found.push(...operationsAt(cursor));

@@ -1,15 +1,15 @@
-/** The client of a request or of a connection: what it says of itself, and what it has proved. */
+/** The client of a request or connection: its credentials and its verified identity. */
 import type { ServerRequest } from "../../net/http/types.ts";
 import type { TokenLifetime } from "./sliding_tokens.ts";
 import type { Rights } from "../../auth/rights.ts";
 import type { Rules } from "../../auth/rules.ts";
 import type { ProaError } from "../../lib/errors.ts";
 
-/** What a client shows to be let in. */
+/** The credentials that a client presents. */
 export interface Credentials {
-  /** Of the header `Authorization`: a password or a token; or the token that a node sends along with what it forwards. */
+  /** The `Authorization` header, with a password or token, or the delegation token of a forwarded request. */
   readonly authorization: string | null;
-  /** Of its certificate. */
+  /** The common name of the client's certificate. */
   readonly commonName: string | null;
 }
 
@@ -17,22 +17,22 @@ export type Identity =
   | {
       readonly kind: "user";
       readonly name: string;
-      /** The revision of the rules that gave the password it has proved; null: it has shown a certificate. */
+      /** The policy revision that set the verified password; null if the client presented a certificate. */
       readonly since: number | null;
-      /** On the clock of the wall, in milliseconds. */
+      /** Wall-clock time in milliseconds. */
       readonly expiresAt: number;
       /** Extends `expiresAt` for a token that stays valid while it is used. */
       readonly lifetime?: TokenLifetime | undefined;
-      /** Whether another node of this cluster says so, which has the client itself. */
+      /** Whether the identity comes from another node of this cluster, to which the client is connected. */
       readonly isForwarded?: boolean;
     }
-  /** A node of this cluster, for itself. */
+  /** A node of this cluster, acting on its own behalf. */
   | { readonly kind: "node" }
-  /** It has proved nothing. */
+  /** An unauthenticated client. */
   | {
       readonly kind: "nobody";
       readonly problem: ProaError | null;
-      /** Whether its credentials were not looked at, and may be later. */
+      /** Set if the credentials were not checked, and may be checked later. */
       readonly passing?: true;
     };
 
@@ -40,11 +40,13 @@ const nobody: Identity = { kind: "nobody", problem: null };
 
 export class Caller {
   identity: Identity = nobody;
-  /** What was decided last, for which space, and by which rules: good as long as they hold. */
+  /** The cached permissions for one space. They are valid while the policy is unchanged. */
   decided: { readonly rules: Rules; readonly space: string; readonly rights: Rights } | null = null;
-  /** The rules by which its credentials were looked at; null: they were not. A wrong password stays wrong by the same rules. */
+  /**
+   * The policy under which the credentials were checked, or null. A wrong password stays wrong under the same policy.
+   */
   checkedBy: Rules | null = null;
-  /** While its credentials are checked again. */
+  /** Set while the credentials are being checked again. */
   renewal: Promise<void> | null = null;
 
   constructor(
@@ -55,22 +57,22 @@ export class Caller {
 
   /** The client that sent `request`. */
   static of({ headers, client }: Pick<ServerRequest, "headers" | "client">): Caller {
-    // What a node forwards comes with the certificate of the node, which says nothing of the client.
+    // A forwarded request carries the node's certificate, which does not identify the client.
     const commonName = headers.has("x-proa-hops") ? "" : (client.certificate?.commonName ?? "");
     const authorization = headers.get("authorization");
     return new Caller(client.address, { authorization, commonName: commonName === "" ? null : commonName });
   }
 
-  /** Whether another node was asked, and asks this one. */
+  /** Whether another node forwarded the request. */
   get isForwarded(): boolean {
     return this.identity.kind === "node" || (this.identity.kind === "user" && this.identity.isForwarded === true);
   }
 
-  /** Its name, as far as that is proved. */
+  /** The authenticated user name, or null. */
   get user(): string | null {
     return this.identity.kind === "user" ? this.identity.name : null;
   }
 }
 
-/** A client that shows nothing. */
+/** An anonymous client. */
 export const stranger = new Caller("", { authorization: null, commonName: null });

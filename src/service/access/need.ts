@@ -1,10 +1,10 @@
-/** What the routes of a service port ask of their clients. */
+/** The access requirements of the routes of a service port. */
 
 /**
- * What a client must have before a method of a route answers, where the cluster has users (docs/operating/users.md):
- * - `nothing`: anybody is answered.
- * - `user`: it is a user, with whichever roles.
- * - `keys`: a user, with rights on the keys that the request names; those are checked where its commands and queries run.
+ * What a method of a route requires if authentication is enabled (docs/operating/users.md):
+ * - `nothing`: no credentials.
+ * - `user`: any authenticated user.
+ * - `keys`: a user with permissions on the keys of the request. The pipeline checks them for each command and query.
  * - `root`: a user with the role root.
  */
 export type Need = "nothing" | "user" | "keys" | "root";

@@ -1,6 +1,6 @@
 /**
- * Which requests of browsers are served. A page from anywhere can make its visitor's browser send requests to this port,
- * and read the answers where its own host name is made to lead here. Browsers tell both in headers, `Origin` and `Host`.
+ * Decides which browser requests are served. Any web page can make a visitor's browser send requests to this port, and
+ * can read the responses through DNS rebinding. The headers `Origin` and `Host` reveal both cases.
  */
 import { ProaError } from "../../lib/errors.ts";
 import { type Host, isAddress, isLoopbackName, parseAllowedHost, parseHost } from "../../lib/hosts.ts";
@@ -8,25 +8,25 @@ import type { ServerRequest } from "../../net/http/types.ts";
 import type { Server } from "../../raft/mod.ts";
 
 export interface AdmissionOptions {
-  /** Where the service port listens. */
+  /** The address on which the service port listens. */
   readonly hostname: string;
-  /** What the operator allows besides the members. */
+  /** The hosts that the operator allows besides the members. */
   readonly allowedHosts: readonly string[];
   /** The members as they are at the moment. */
   readonly servers: () => readonly Server[];
 }
 
-/** What every answer says to browsers: pages of others may neither load it as an image or a script, nor guess its type. */
+/** Sent with every response, so that other sites can neither load it as an image or script, nor sniff its type. */
 const guards = { vary: "origin", "x-content-type-options": "nosniff", "cross-origin-resource-policy": "same-origin" };
 
 export class Admission {
   private readonly servers: () => readonly Server[];
   private readonly allowed: readonly Host[];
   private readonly isLoopback: boolean;
-  /** The last `Host` that always passes: clients that stay send the same again and again. */
+  /** Caches the last `Host` that is always allowed, because a client sends the same value with every request. */
   private passingHost = "";
 
-  /** Throws USAGE for a host that is none. */
+  /** Throws USAGE for an invalid host. */
   constructor({ hostname, allowedHosts, servers }: AdmissionOptions) {
     this.servers = servers;
     this.allowed = allowedHosts.map(parseAllowedHost);
@@ -40,12 +40,12 @@ export class Admission {
     this.checkOrigin(headers.get("origin"));
   }
 
-  /** The same for the one header that only browsers send. */
+  /** Checks only `Origin`, which only browsers send. */
   checkOrigin(origin: string | null): void {
     if (origin !== null && !this.isOriginKnown(origin)) throw forbidden("origin", origin);
   }
 
-  /** The headers that let the page of a known `Origin` read the answer, and keep all others from it. */
+  /** The CORS headers that let only a page with a known `Origin` read the response. */
   headersFor(headers: ServerRequest["headers"]): Readonly<Record<string, string>> {
     const origin = headers.get("origin");
     if (origin === null || !this.isOriginKnown(origin)) return guards;
@@ -59,7 +59,7 @@ export class Admission {
     };
   }
 
-  /** On a network, balancers and containers send names of their own: there the setting alone decides. */
+  /** On a network, load balancers and containers send their own host names, so only the setting decides. */
   private isHostKnown(text: string): boolean {
     if ((!this.isLoopback && this.allowed.length === 0) || text === this.passingHost) return true;
     const host = parseHost(text);

@@ -1,4 +1,4 @@
-/** Users, roles and rights as JSON, and back. */
+/** Converts users, roles and permissions to and from JSON. */
 import { z } from "zod";
 import type { User } from "../../auth/rules.ts";
 import { base64Decode, jsonBytes } from "../../client/keys/key_text.ts";

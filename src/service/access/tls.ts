@@ -1,4 +1,4 @@
-/** What TLS means to the service port: who is refused before anything of a request is looked at. */
+/** The TLS checks of the service port, which run before a request is processed. */
 import type { Security } from "../../client/security.ts";
 import type { ClientConnection } from "../../net/http/client_connection.ts";
 import type { Listen } from "../../net/http/stream.ts";
@@ -14,7 +14,7 @@ export interface ShownCertificate {
 
 export interface ServiceTls {
   readonly listen: Listen;
-  /** How this node speaks to the service ports of others. */
+  /** How this node connects to the service ports of other nodes. */
   readonly security: Security;
   /** Whether clients without TLS are served, too. */
   readonly acceptsPlain: boolean;
@@ -24,7 +24,7 @@ export interface ServiceTls {
   readonly certificates?: () => readonly ShownCertificate[];
 }
 
-/** Says to plain clients that this port speaks TLS as well: nodes ask for it while a cluster changes. */
+/** Tells plain clients that this port also supports TLS. Nodes check it during a migration to TLS. */
 export const tlsHeader = "x-proa-tls";
 
 /** Probes and joining hosts have no certificate. These paths reveal no stored data. */

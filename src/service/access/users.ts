@@ -86,13 +86,13 @@ async function change(call: Call, changes: readonly RulesChange[]): Promise<Comm
   });
 }
 
-/** The rules, as new as every change that was acknowledged before. Whether the client may see them is for the caller to know. */
+/** The policy, including all acknowledged changes. The caller must check that the client may see it. */
 export async function newestRules(call: Call): Promise<Rules> {
   await newestRevision({ ...call, caller: ownCaller });
   return call.context.access.rules;
 }
 
-/** From here on every request needs a user. Refused where that would protect nothing, or shut everybody out. */
+/** Enables authentication. Fails if that would protect nothing, or would lock out all clients. */
 export async function enableUsers(call: Call): Promise<void> {
   const { users } = await readPolicy(call);
   const changes: RulesChange[] = [{ kind: "enable", secret: new Uint8Array(randomBytes(32)) }];
@@ -108,7 +108,10 @@ export async function disableUsers(call: Call): Promise<void> {
   await changeRules(call, [{ kind: "disable" }]);
 }
 
-/** The digest of a password; empty for null: the user comes with a certificate. Throws INVALID_REQUEST for one that is none. */
+/**
+ * The digest of a password. Empty for null, when the user has only a certificate. Throws INVALID_REQUEST for an invalid
+ * password.
+ */
 export async function digestOfPassword(password: string | null): Promise<Uint8Array> {
   if (password === null) return new Uint8Array(0);
   if (password === "")
@@ -118,7 +121,7 @@ export async function digestOfPassword(password: string | null): Promise<Uint8Ar
   return digestOf(password);
 }
 
-/** Where nodes believe anybody who reaches their replicate port, users would keep nobody out. */
+/** Authentication protects nothing while a node accepts unauthenticated peers on its replicate port. */
 async function refuseStrangers(call: Call): Promise<void> {
   const open = (await statusOfMembers(call)).filter(({ status }) => status?.["accepts_strangers"] === true);
   if (open.length === 0) return;

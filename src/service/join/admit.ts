@@ -22,7 +22,7 @@ const action = "join the cluster";
 /** The nodes that are admitting a host. Joins run one at a time, so that two hosts never get the same id. */
 const admitting = new WeakSet<NodeService>();
 
-/** Tells any caller the CA certificate and the address of the leader. */
+/** Returns the CA certificate and the leader's address. Needs no authentication. */
 export async function offerJoin(call: Call, tokenId: string): Promise<JoinOffer> {
   const records = await newestRecords(call).catch((error: unknown) => {
     throw error instanceof ProaError && ["NO_LEADER", "NO_QUORUM"].includes(error.code) ? noLeader() : error;
@@ -121,7 +121,8 @@ async function checkAdvertised(call: Call, host: string): Promise<void> {
 
 /**
  * The host to advertise for a caller without `--advertise`: the first of the members' hosts and its own host name that
- * resolves to its source address, or else that address. Members come first, so that a wiped host finds its former self.
+ * resolves to its source address, or else that address. Members come first, so that a wiped host finds its former
+ * member.
  */
 async function hostOfCaller(call: Call, hostname: string): Promise<string> {
   const { node } = call.context;

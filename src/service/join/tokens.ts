@@ -7,7 +7,7 @@ import { groupZero } from "../group.ts";
 import { operation } from "../operation.ts";
 import { requireAuthority, type StoredToken, tokenChange, tokenRecordPrefix, tokensIn } from "./join_records.ts";
 
-/** An expired token is kept for this long, so that a late host is told "expired" instead of "unknown". */
+/** An expired token is kept for this long, so that a late host gets the error "expired" instead of "unknown". */
 const retentionMs = 7 * 86_400_000;
 
 export const listTokens = operation({ action: "list join tokens", need: "root", run: newestTokens });

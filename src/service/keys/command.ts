@@ -18,7 +18,7 @@ import {
 import { type Call, submit } from "../call.ts";
 import { reusedError } from "../errors.ts";
 
-/** Sends one command; the result is the caller's. Rejects as `submit` does, and with REQUEST_EXPIRED. */
+/** Submits one command. The caller owns the result. Rejects like `submit`, and with REQUEST_EXPIRED. */
 export async function submitCommand(call: Call, command: Uint8Array): Promise<CommandResult> {
   if (call.idempotency === undefined) return send(call, command);
   const { id, fingerprint } = call.idempotency;

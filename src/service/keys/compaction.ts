@@ -18,7 +18,7 @@ export const compactHistory = operation<number, { readonly revision: number; rea
   },
 });
 
-/** Returns the revision of the store. Throws FUTURE_REVISION, and COMPACTED where that was done before. */
+/** Returns the store's revision. Throws FUTURE_REVISION, or COMPACTED if the revision is already compacted. */
 async function compact(call: Call, wanted: number): Promise<number> {
   const { revision, compactedRevision } = await bounds(call);
   if (wanted > revision)
@@ -36,7 +36,7 @@ async function compact(call: Call, wanted: number): Promise<number> {
   return revision;
 }
 
-/** As this node has them, which leads: what it has acknowledged it has applied. */
+/** Read locally. This node is the leader, so it has applied every write that it acknowledged. */
 async function bounds(call: Call): Promise<{ readonly revision: number; readonly compactedRevision: number }> {
   const writer = new ByteWriter(32);
   writeHistory(writer, { key: Uint8Array.of(0), below: null, limit: 1 });

@@ -18,10 +18,10 @@ import {
 import type { Call } from "../call.ts";
 import { submitCommand } from "./command.ts";
 
-/** What must hold for the key. */
+/** The precondition on the key. */
 export type WriteCondition =
   | { readonly kind: "none" }
-  /** The key has this mod revision; 0: it does not exist. */
+  /** The key has this mod revision; 0 means that the key does not exist. */
   | { readonly kind: "revision"; readonly revision: number }
   /** Its mod revision is one of these, or none of them. */
   | { readonly kind: "among" | "notAmong"; readonly revisions: readonly number[]; readonly mustExist: boolean }
@@ -38,7 +38,7 @@ export type KeyWrite =
     }
   | { readonly kind: "delete"; readonly key: Uint8Array };
 
-/** The result of the command, whose status is `preconditionFailed` where the condition did not hold. */
+/** The result of the command. Its status is `preconditionFailed` if the condition did not hold. */
 export async function writeKey(call: Call, write: KeyWrite, condition: WriteCondition): Promise<CommandResult> {
   const writer = new ByteWriter(write.key.length + 64 + ("value" in write ? write.value.length : 0));
   if (condition.kind === "none" || condition.kind === "revision") {
@@ -83,7 +83,7 @@ function comparisonsOf(
   return { compare: [...differs, ...(condition.mustExist ? [compareTo(">", 0)] : [])], writesIf: true };
 }
 
-/** What a write answers whose condition did not hold: the revision that the key has. */
+/** The query that returns the key's current revision when the condition fails. */
 function lookAt(key: Uint8Array): Uint8Array {
   const query = new ByteWriter();
   writeGet(query, key);
@@ -92,7 +92,7 @@ function lookAt(key: Uint8Array): Uint8Array {
   return branch.take();
 }
 
-/** The result of the transaction as the single command would have it. */
+/** Converts the transaction's result to the result of the equivalent single command. */
 function resultOf(result: CommandResult, writesIf: boolean): CommandResult {
   if (result.status !== "ok") return result;
   const { succeeded, operations } = readTxnResult(result.body ?? new Uint8Array(0));

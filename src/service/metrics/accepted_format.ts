@@ -1,7 +1,7 @@
-/** Which format of metrics an `Accept` header asks for. */
+/** Selects the metrics format from an `Accept` header. */
 import type { Format } from "./exposition.ts";
 
-/** OpenMetrics where it is named and preferred to plain text; a client that takes anything gets plain text. */
+/** OpenMetrics if it is listed and preferred to plain text. A client that accepts any type gets plain text. */
 export function acceptedFormat(accept: string | null): Format {
   const ranges = (accept ?? "").split(",").map(parseRange);
   const qualityOf = (type: string): number =>
@@ -10,7 +10,7 @@ export function acceptedFormat(accept: string | null): Format {
   return openMetrics > 0 && openMetrics >= qualityOf("text/plain") ? "openMetrics" : "prometheus";
 }
 
-/** `isKnown`: whether the version that it names, if any, is one that there is. */
+/** `isKnown` is false if the range names an unknown version. */
 function parseRange(text: string): { readonly type: string; readonly quality: number; readonly isKnown: boolean } {
   const [type = "", ...parameters] = text.split(";").map((part) => part.trim().toLowerCase());
   const valueOf = (name: string): string | undefined =>

@@ -50,7 +50,7 @@ function escapeHelp(text: string): string {
   return text.replaceAll("\\", "\\\\").replaceAll("\n", "\\n");
 }
 
-/** OpenMetrics wants the same for its help. */
+/** OpenMetrics needs the same escaping for help text. */
 function escapeLabel(text: string): string {
   return escapeHelp(text).replaceAll('"', '\\"');
 }

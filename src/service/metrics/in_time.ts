@@ -1,10 +1,10 @@
-/** Waits for what the system says only so long: a disk that hangs must not hide the rest. */
+/** Bounds the wait for system measurements, so that a stalled disk does not block the other metrics. */
 import type { Clock } from "../../node/mod.ts";
 
-/** How long the system may take to say how full the disk is, and what the process uses. Milliseconds. */
+/** The timeout for measuring disk usage and process resources. Milliseconds. */
 const measuringMsMax = 500;
 
-/** Null for what fails, and for what takes too long. */
+/** Returns null if `work` fails or times out. */
 export function inTime<T>(work: Promise<T>, clock: Clock, msMax = measuringMsMax): Promise<T | null> {
   return new Promise((resolve) => {
     const cancel = clock.at(clock.now() + msMax, () => {

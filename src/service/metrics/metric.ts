@@ -1,4 +1,4 @@
-/** What a metric is: its name and meaning as Prometheus shows them, and where its values come from. */
+/** The definition of a metric: its Prometheus name and help text, and the source of its values. */
 import type { Durations } from "../../lib/duration_histogram.ts";
 import type { NodeMetrics, NodeStatus, ReplicaStatus } from "../../node/mod.ts";
 import type { DataFigures, ProcessFigures } from "../../runtime/machine.ts";
@@ -14,12 +14,12 @@ export interface Readings {
   readonly requests: RequestCounts;
   readonly watchers: number;
   readonly backup?: BackupStatus;
-  /** Spaces besides `default` that the node has; left out where there are none. */
+  /** The hosted spaces besides `default`; omitted if there are none. */
   readonly others?: readonly SpaceReadings[];
-  /** Null where nothing measures this process, or the disk does not answer in time. */
+  /** Null if this process is not measured, or if the disk does not respond in time. */
   readonly process: ProcessFigures | null;
   readonly data: DataFigures | null;
-  /** Left out where the node speaks no TLS. */
+  /** Omitted if the node does not use TLS. */
   readonly certificates?: readonly ShownCertificate[];
 }
 
@@ -31,12 +31,12 @@ export interface ReplicaReadings {
   };
 }
 
-/** What the metrics of a space are read from, by its name. */
+/** The source of the metrics of one named space. */
 export interface SpaceReadings {
   readonly space: string;
   readonly status: NodeStatus;
   readonly node: NodeMetrics;
-  /** Bytes; 0: none. */
+  /** Bytes; 0 means no quota. */
   readonly quota: number;
 }
 
@@ -47,10 +47,13 @@ export interface Metric<Source = Readings> {
   readonly unit?: "seconds" | "bytes";
   /** One line, without a full stop. */
   readonly help: string;
-  /** In the order in which they are written. The values of each come from a fixed set, or from the members of the cluster. */
+  /** The label names in output order. Their values come from a fixed set, or from the cluster's members. */
   readonly labels?: readonly string[];
-  /** One value for a metric without labels; null where this node has none. */
+  /** Returns a single value for a metric without labels, and null if this node has no value. */
   readonly read: (readings: Source) => number | Durations | null | readonly Sample[];
-  /** For spaces besides `default`, of which there may be thousands; without it there are no such figures. */
+  /**
+   * The variant for spaces besides `default`, of which there may be thousands. If omitted, those spaces have no such
+   * metric.
+   */
   readonly readOther?: (readings: SpaceReadings) => number | null;
 }

@@ -105,7 +105,7 @@ const disk: readonly Metric[] = [
   },
 ];
 
-/** Named as all exporters name them. */
+/** The standard process metrics of Prometheus exporters. */
 const processes: readonly Metric[] = [
   {
     name: "process_cpu_seconds_total",

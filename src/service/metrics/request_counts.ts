@@ -1,11 +1,11 @@
-/** How many requests were answered, by what they asked for and how they ended. Clients cannot add a label of their own. */
+/** Counts requests by type and outcome. Clients cannot introduce new label values. */
 import type { RpcRequest, RpcStatus } from "../../wire/mod.ts";
 import type { Sample } from "./sample.ts";
 
-/** The methods that some route takes, and those that every route is asked for. */
+/** The methods that some route supports, and the methods that apply to every route. */
 const methods = new Set(["GET", "HEAD", "PUT", "POST", "PATCH", "DELETE", "OPTIONS"]);
 
-/** Stands for any path without a route, any other method, and requests that were refused before their path was read. */
+/** The label for unknown paths, unknown methods, and requests that were rejected before their path was read. */
 const other = "other";
 
 const outcomes: Readonly<Record<RpcStatus, string>> = {
@@ -15,7 +15,7 @@ const outcomes: Readonly<Record<RpcStatus, string>> = {
   unknown: "unknown",
 };
 
-/** One line of the metric; its count rises. */
+/** One series of the counter. */
 interface Count {
   readonly labels: Sample["labels"];
   value: number;
@@ -26,7 +26,7 @@ export class RequestCounts {
   private readonly etcd = new Map<string, Count[]>();
   private readonly rpc = new Map<string, Count>();
 
-  /** `route` is the path of a route as the table of routes has it; null: none. */
+  /** `route` is the path in the route table, or null if no route matched. */
   addHttp(answered: { readonly route: string | null; readonly method: string; readonly code: number }): void {
     const { route, code } = answered;
     const method = methods.has(answered.method) ? answered.method : other;

@@ -1,4 +1,4 @@
-/** One value of a metric, with the labels that tell it from the others. */
+/** One value of a metric, with its labels. */
 import type { Durations } from "../../lib/duration_histogram.ts";
 
 export interface Sample {

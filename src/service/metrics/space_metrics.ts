@@ -1,4 +1,4 @@
-/** The metrics of one replicated space: its leader, its log, its requests, its peers and what it keeps. Each has the label `space`. */
+/** The metrics of one space: its leader, log, requests, peers and stored data. Each has the label `space`. */
 import { snakeCase } from "../cluster/status_json.ts";
 import type { Metric, Readings, ReplicaReadings } from "./metric.ts";
 import type { Sample } from "./sample.ts";

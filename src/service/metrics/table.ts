@@ -1,11 +1,14 @@
-/** Every metric of a node. docs/operating/monitoring.md has the same table, and what deploy/ names is in it: test/deploy checks both. */
+/**
+ * All metrics of a node. test/deploy checks that docs/operating/monitoring.md lists the same metrics, and that deploy/
+ * uses only these.
+ */
 import type { Metric, Readings, ReplicaReadings } from "./metric.ts";
 import { fsyncDuration, nodeMetrics } from "./node_metrics.ts";
 import type { Sample } from "./sample.ts";
 import { healthMetrics } from "./health_metrics.ts";
 import { groupMetrics, spaceMetrics } from "./space_metrics.ts";
 
-/** The space of which there are all figures. */
+/** The only space that has the full set of metrics. */
 const space = "default";
 
 export const metrics: readonly Metric[] = [...spaceMetrics.map(inSpace), ...healthMetrics, ...nodeMetrics];
@@ -13,7 +16,7 @@ export const metrics: readonly Metric[] = [...spaceMetrics.map(inSpace), ...heal
 /** The metrics of a replica of `proa/raft`. They have the same names and labels, so the same alerts apply. */
 export const replicaMetrics: readonly Metric<ReplicaReadings>[] = [...groupMetrics.map(inSpace), fsyncDuration];
 
-/** The values of one metric; none where this node has none. */
+/** The samples of one metric; empty if this node has no value. */
 export function samplesOf<Source>({ read }: Metric<Source>, readings: Source): readonly Sample[] {
   const found = read(readings);
   if (found === null) return [];

@@ -1,4 +1,4 @@
-/** The connections over which requests are forwarded to leaders: one for each node that ever led, opened when it is first needed. */
+/** The connections over which requests are forwarded to leaders. Each is opened on first use. */
 import { RpcConnection } from "../../client/rpc/connection.ts";
 import type { RpcOutcome } from "../../client/rpc/connection.ts";
 import type { Security } from "../../client/security.ts";
@@ -9,7 +9,10 @@ import { type Access, ownCaller } from "../access/access.ts";
 import { groupZero } from "../group.ts";
 import type { PeerLinks } from "./peer_links.ts";
 
-/** How long a connection may take to open: well below what clients wait, so that the next leader can still be asked. Milliseconds. */
+/**
+ * How long a request waits for a connection. Well below client timeouts, so that the next leader can still be tried.
+ * Milliseconds.
+ */
 const promptConnectMs = 1000;
 /** The limit for a connection that opens in the background, where it delays no request. Milliseconds. */
 const backgroundConnectMs = 20_000;
@@ -21,7 +24,7 @@ export interface LeaderConnectionsOptions {
   readonly access: Access;
   readonly node: NodeService;
   readonly clock: Clock;
-  /** What is between this node and the others; null where that is just the network. */
+  /** Injects faults into requests between nodes; null in production. */
   readonly links: PeerLinks | null;
   readonly security: Security;
 }
@@ -32,7 +35,7 @@ export class LeaderConnections {
   private readonly clock: Clock;
   private readonly links: PeerLinks | null;
   private readonly security: Security;
-  /** By endpoint, so that a node which moved is reached where it is now. */
+  /** Keyed by endpoint, so that a node that moved is reached at its new address. */
   private readonly connections = new Map<string, RpcConnection>();
   /** Connections to nodes that are too distant for {@link promptConnectMs}, by endpoint. Used only while they are open. */
   private readonly distant = new Map<string, RpcConnection>();
@@ -46,7 +49,7 @@ export class LeaderConnections {
     this.security = security;
   }
 
-  /** Sends `request` to `leader`. `done` is called exactly once, within the time that the request names. */
+  /** Sends `request` to `leader`. `done` is called exactly once, within the request's timeout. */
   forward(leader: NodeId, request: Omit<RpcRequest, "requestId">, done: (outcome: RpcOutcome) => void): void {
     const server = this.node.servers.find(({ id }) => id === leader);
     if (server === undefined) done({ kind: "notSent", reason: "its address is not known" });
@@ -100,7 +103,7 @@ export class LeaderConnections {
     const open = pool.get(endpoint);
     if (open !== undefined) return open;
     const { clock: timers, security } = this;
-    const authorization = null; // each request says whose it is
+    const authorization = null; // each request carries its own delegation token
     const headers = () => ({ [peerHeader]: this.access.headersFor()["authorization"] ?? "yes" });
     const connection = new RpcConnection({ endpoint, timers, connectTimeoutMs, security, authorization, headers });
     pool.set(endpoint, connection);

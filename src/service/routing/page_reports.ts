@@ -10,7 +10,10 @@ import { type Access, ownCaller } from "../access/access.ts";
 import { groupZero } from "../group.ts";
 import type { LeaderConnections } from "./leader_connections.ts";
 
-/** The least time between two reports of one revision: a fraction of how long the leader then keeps it. Milliseconds. */
+/**
+ * The minimum interval between reports of one revision. The leader retains the revision several times as long.
+ * Milliseconds.
+ */
 const intervalMs = 20_000;
 /** How many reported revisions are remembered. */
 const reportedMax = 1000;
@@ -24,7 +27,7 @@ export interface PageReportsOptions {
 
 /** The reports of all groups that a node hosts. */
 export class PageReports {
-  /** What ends the reports of each. */
+  /** The function that stops the reports of each group. */
   private readonly ends = new Map<GroupId, () => void>();
 
   constructor(
@@ -34,7 +37,7 @@ export class PageReports {
     for (const group of [groupZero, ...options.node.spaces.list.map(({ id }) => id)]) this.follow(group);
   }
 
-  /** Begins to report for a group that the node hosts, and ends it for one that it does not. */
+  /** Starts reporting for a group that the node hosts, and stops reporting for a group that it does not host. */
   follow(group: GroupId): void {
     const end = this.ends.get(group);
     if (this.options.node.hosts(group) === (end !== undefined)) return;
@@ -47,7 +50,7 @@ export class PageReports {
     for (const end of this.ends.values()) end();
   }
 
-  /** Returns what ends it. */
+  /** Returns a function that stops the reports. */
   private begin(group: GroupId): () => void {
     const { node, clock, access } = this.options;
     let reportedTo: NodeId | null = null;
@@ -58,7 +61,8 @@ export class PageReports {
       const now = clock.now();
       if (leader !== reportedTo || reported.size >= reportedMax) reported.clear();
       reportedTo = leader;
-      if (now - (reported.get(revision) ?? -Infinity) < intervalMs) return; // two nodes that take each other for the leader, too
+      // Also ends a loop of two nodes that each consider the other the leader.
+      if (now - (reported.get(revision) ?? -Infinity) < intervalMs) return;
       reported.set(revision, now);
       const writer = new ByteWriter();
       writeRange(writer, { start: new Uint8Array(0), end: null, limit: 1, keysOnly: true, revision });

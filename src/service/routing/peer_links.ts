@@ -1,4 +1,4 @@
-/** The port to what carries requests between the service ports of nodes, for nodes whose links can be broken. */
+/** The interface through which fault injection intercepts requests between service ports. */
 import type { RpcOutcome } from "../../client/rpc/connection.ts";
 import type { NodeId } from "../../raft/mod.ts";
 import type { RpcRequest } from "../../wire/mod.ts";
@@ -7,8 +7,8 @@ type Request = Omit<RpcRequest, "requestId">;
 type Done = (outcome: RpcOutcome) => void;
 
 export interface PeerLinks {
-  /** Sends by `send`, which speaks to `peer`. `done` is called exactly once, within the time that the request names. */
+  /** Sends the request to `peer` through `send`. `done` is called exactly once, within the request's timeout. */
   forward(peer: NodeId, request: Request, send: (request: Request, done: Done) => void, done: Done): void;
-  /** Does what `ask` does, which asks `peer` by `fetch`. Rejects as that does. */
+  /** Runs `ask`, which sends an HTTP request to `peer`. Rejects with its error. */
   ask<T>(peer: NodeId, ask: () => Promise<T>): Promise<T>;
 }

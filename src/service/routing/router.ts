@@ -203,7 +203,10 @@ export class Router {
     return this.stopping || this.onDrained !== null;
   }
 
-  /** Refuses new requests, which other nodes may still take. Resolves once all others are answered; {@link stop} ends them. */
+  /**
+   * Rejects new requests, which other nodes may still accept. Resolves once all pending requests are complete, or
+   * {@link stop} ends them.
+   */
   drain(): Promise<void> {
     return new Promise((resolve) => {
       this.onDrained = resolve;
@@ -211,7 +214,7 @@ export class Router {
     });
   }
 
-  /** Ends every request: what was proposed or forwarded as unknown, the rest as not applied. */
+  /** Fails every request: proposed or forwarded requests with an unknown outcome, and the rest as not applied. */
   stop(): void {
     this.stopping = true;
     this.stopListening();
@@ -302,7 +305,8 @@ export class Router {
     if (request.hops >= limits.hopsMax) return this.fail(pending, tooManyHops(request.hops));
     if (remainingMs < 1 || !this.count(pending)) return this.hold(pending, pending.heldReason);
     pending.phase = "forwarded";
-    this.deadlines.delete(pending); // the connection keeps the time from here on: it knows whether the request has left
+    // The connection now enforces the deadline, because it knows whether the request was sent.
+    this.deadlines.delete(pending);
     this.send(leader, { ...request, timeoutMs: remainingMs }, (outcome) => {
       this.onForwarded(pending, leader, outcome);
     });
@@ -359,7 +363,7 @@ export class Router {
     });
   }
 
-  /** Later, because the node may be in the middle of the change that it announces. */
+  /** Deferred, because the node may be in the middle of the change that it announces. */
   private deferRetry(): void {
     if (this.retryDeferred || this.held.size === 0) return;
     this.retryDeferred = true;
@@ -426,7 +430,7 @@ function mayWait({ waitsIfOverloaded }: ServiceRequest, reason: RefusalReason): 
   return reason === "overloaded" ? waitsIfOverloaded === true : reason !== "stopping" && reason !== "removed";
 }
 
-/** Whether `body`, which another node sent, holds a result or an answer for all that was asked, and nothing else. */
+/** Whether `body` from another node has exactly one result for each command or query. */
 function isWhole({ kind, count }: ServiceRequest, body: Uint8Array): boolean {
   try {
     const reader = new ByteReader(body);

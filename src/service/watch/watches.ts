@@ -20,12 +20,12 @@ export interface WatchesOptions {
   readonly clock: Clock;
   readonly limits: ServiceLimits;
   readonly access: Access;
-  /** The space whose changes they are, and its group. */
+  /** The watched space and its group. */
   readonly space: string;
   readonly group: GroupId;
 }
 
-/** How many waiting clients are served before the event loop may turn to something else. */
+/** How many waiting clients are served before yielding to the event loop. */
 const wokenAtOnceMax = 32;
 
 interface Waiting extends Subscriber {
@@ -45,7 +45,7 @@ export class Watches {
   /** The polls that must read the history. All others are subscribed to the feed or are being read. */
   private readonly woken = new Set<Waiting>();
   private wakeDeferred = false;
-  /** Why nobody can wait here any more; null while they can. */
+  /** Why polls are no longer accepted; null while they are. */
   private ending: ProaError | null = null;
 
   constructor(options: WatchesOptions) {
@@ -89,9 +89,9 @@ export class Watches {
   }
 
   /**
-   * Calls `done` once: with the next changes as soon as there are any, with none when `timeoutMs` is over, or with the
-   * reason why there will be none. Returns how to give up, after which `done` is not called. What the client may see is looked at
-   * when it is answered: what it was allowed when it began to wait counts no more.
+   * Calls `done` once: with the next changes as soon as there are any, with no changes after `timeoutMs`, or with an
+   * error. Returns a cancel function, after which `done` is not called. Permissions are checked when the response is
+   * sent, so a permission that was revoked during the wait no longer applies.
    */
   poll(
     { query, timeoutMs, caller }: { readonly query: ChangesQuery; readonly timeoutMs: number; readonly caller: Caller },
@@ -124,7 +124,7 @@ export class Watches {
     };
   }
 
-  /** Ends the wait of every client, which is told `reason`; by default that the node stops. */
+  /** Fails every waiting poll with `reason`. The default reason is that the node is stopping. */
   stop(reason: ProaError = this.error("stopping")): void {
     this.ending = reason;
     this.stopListening();
@@ -144,7 +144,7 @@ export class Watches {
     }
   }
 
-  /** Whether nothing new will ever be seen here. */
+  /** Whether this replica was removed, and will receive no more changes. */
   private get isRemoved(): boolean {
     const { node, group } = this.options;
     return !node.hosts(group) || node.view(group).removed;
@@ -173,7 +173,7 @@ export class Watches {
     });
   }
 
-  /** Answers `waiting` if there is something, or if this is its `last` chance; else remembers how far it is. */
+  /** Responds to `waiting` if there are changes, or if this is the `last` attempt. Otherwise records its position. */
   private read(waiting: Waiting, last: boolean): void {
     this.woken.delete(waiting);
     advance(waiting, this.feed.unsubscribe(waiting));
