@@ -4,7 +4,7 @@ import { version } from "./commands/version.ts";
 import { createContext } from "./context.ts";
 import type { Environment } from "./context.ts";
 import { resolveGlobals } from "./parser/global_options.ts";
-import { globalsInContext, usesContext } from "./client/contexts.ts";
+import { globalsInContext, usesContext, withContextNamed } from "./client/contexts.ts";
 import { errorReport } from "./output/error_report.ts";
 import { fullPath, helpCommand, parseCommandLine } from "./parser/command_line.ts";
 import type { Invocation } from "./parser/command_line.ts";
@@ -78,6 +78,7 @@ async function runInvocation(invocation: Invocation, around: Surroundings): Prom
       const resolved = isInContext ? globalsInContext(given, around.env, globals.context) : given;
       const space = command.inSpace === true ? resolved.space : null;
       const context = createContext({ ...around, commands, globals: { ...resolved, space } });
+      for (const warning of invocation.warnings) context.output.note(`proa: warning: ${warning}`);
       if (resolved.context !== undefined) context.output.trace(`using context ${resolved.context}`);
       if (command.timeLimit !== "step" && context.globals.timeoutMs !== null) {
         const { limitTime } = await import("./process/time_limit.ts");
@@ -92,7 +93,8 @@ async function runInvocation(invocation: Invocation, around: Surroundings): Prom
       try {
         return await command.run(input, context);
       } catch (thrown) {
-        const error = isInContext ? withConnectedHint(thrown, context) : thrown;
+        const hinted = isInContext ? withConnectedHint(thrown, context) : thrown;
+        const error = withContextNamed(hinted, context, globals.context !== undefined);
         throw globals.endpoints === undefined ? withVariableNamed(error, around.env, resolved.context) : error;
       }
     }

@@ -1,7 +1,7 @@
 /** Applies saved contexts to the global options of a command, and writes the contexts file. */
 import { mkdirSync } from "node:fs";
 import { dirname, resolve } from "node:path";
-import type { Environment, Globals } from "../context.ts";
+import type { Context, Environment, Globals } from "../context.ts";
 import { WholeFile } from "../output/whole_file.ts";
 import { serviceList } from "../parser/values.ts";
 import {
@@ -13,6 +13,7 @@ import {
 } from "../../src/client/contexts.ts";
 import type { ConnectionSettings, Contexts, SavedContext } from "../../src/client/contexts.ts";
 import { ProaError } from "../../src/lib/errors.ts";
+import { errorCode } from "../../src/lib/system_errors.ts";
 
 /** Commands that work on local files or start their own nodes. The current context does not apply to them. */
 const localCommands =
@@ -37,6 +38,23 @@ export function globalsInContext(globals: Globals, env: Environment, name: strin
     token,
     space: space ?? null,
   };
+}
+
+/** Adds the context's name, and how to leave it, to an error about a certificate file that the context supplied. */
+export function withContextNamed(error: unknown, { globals, env }: Context, isNamedByFlag: boolean): unknown {
+  const { context: name } = globals;
+  if (name === undefined || !(error instanceof ProaError) || error.code !== "TLS_FAILED") return error;
+  const { ca, cert, key } = readContexts(env).contexts.get(name) ?? {};
+  const isUnreadable = (path: string | undefined): boolean =>
+    path !== undefined && error.message.startsWith(`Cannot read ${path}:`);
+  if (![ca, cert, key].some(isUnreadable)) return error;
+  const fix = errorCode(error.cause) === "EACCES" ? error.hint : undefined;
+  const isNamedByVariable = (env["PROA_CONTEXT"]?.trim() ?? "") !== "";
+  const leave = isNamedByFlag ? "omit --context" : isNamedByVariable ? "unset PROA_CONTEXT" : "proa context use --none";
+  return new ProaError(error.code, `${error.message} (required by the context ${name})`, {
+    hint: `${fix ?? "restore the file"}; to leave the context: ${leave}; to delete it: proa context rm ${name}`,
+    cause: error,
+  });
 }
 
 /** The connection settings among the global options. */

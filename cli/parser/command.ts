@@ -52,6 +52,8 @@ export interface Parse<T> {
   (text: string): T;
   /** The allowed values, if there are only a few. */
   readonly words?: readonly string[];
+  /** For a list whose option may be repeated: the separator with which the occurrences are joined. */
+  readonly separator?: string;
 }
 
 /** The reason why a text is not a value, to follow a colon: "expected a number". */
@@ -65,6 +67,11 @@ export interface ArgumentSpec<T> extends ArgumentOutline {
 }
 
 export interface OptionSpec<T> extends OptionOutline {
+  /**
+   * What happens if the option is given with different values. `accumulate`: `read` uses all of them. `warn`: the last
+   * one is used, with a warning. `reject`: a usage error. By default the last one is used, with a warning for a list.
+   */
+  readonly onRepeat?: "accumulate" | "warn" | "reject";
   /** Receives one text per occurrence of the option; an empty text for an omitted value. */
   read(texts: readonly string[]): T;
 }
@@ -115,7 +122,7 @@ interface OptionDetail {
   readonly defaultText?: string;
 }
 
-/** An option with a value; undefined when left out, the last one when given twice. */
+/** An option with a value; undefined when left out. If it is repeated, the last value counts, unless lists accumulate. */
 export function option<T>(
   placeholder: string,
   parse: Parse<T>,
@@ -129,9 +136,10 @@ export function option<T>(
     valueOptional: false,
     defaultText: detail.defaultText ?? null,
     words: parse.words ?? [],
+    ...(parse.separator !== undefined && { onRepeat: "accumulate" }),
     read: (texts) => {
       const last = texts.at(-1);
-      return last === undefined ? undefined : parse(last);
+      return last === undefined ? undefined : parse(parse.separator === undefined ? last : texts.join(parse.separator));
     },
   };
 }

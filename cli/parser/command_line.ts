@@ -11,6 +11,7 @@ import { globalOptions } from "./global_options.ts";
 import type { GlobalInput } from "./global_options.ts";
 import { markLonePrefix } from "./key_prefix.ts";
 import { meantLine, withOwnOptions } from "./synonyms.ts";
+import { usageError } from "./usage_error.ts";
 import { assert } from "../../src/lib/assert.ts";
 import { ProaError } from "../../src/lib/errors.ts";
 
@@ -21,6 +22,8 @@ export type Invocation =
       readonly command: Command;
       readonly input: Input<ArgumentSpecs, OptionSpecs>;
       readonly globals: GlobalInput;
+      /** One message for each option of which only the last value is used. */
+      readonly warnings: readonly string[];
     }
   /** Help for `path`: a command, a group, or the overview if it is empty. The path may not exist. */
   | { readonly kind: "help"; readonly path: readonly string[] }
@@ -108,7 +111,16 @@ function buildParser(routes: readonly Route[], decide: (decision: () => Invocati
     parser.action(() => {
       if (group !== root) takeOver(group, parser, command.path);
       shareOptions(root, parser);
-      decide(() => ({ kind: "run", command, input: readInput(command, parser), globals: readGlobals(root) }));
+      decide(() => {
+        const input = readInput(command, parser);
+        return {
+          kind: "run",
+          command,
+          input,
+          globals: readGlobals(root),
+          warnings: checkRepeats(command, parser, input),
+        };
+      });
     });
     group.addCommand(parser);
   }
@@ -266,6 +278,26 @@ function readInput(command: Command, parser: CommandUnknownOpts): Input<Argument
   return { args, options: readOptions({ path, specs: options }, parser) };
 }
 
+/** Applies each option's `onRepeat` rule, and returns the warnings. Global options override each other silently. */
+function checkRepeats(
+  { path, options }: Command,
+  parser: CommandUnknownOpts,
+  input: Input<ArgumentSpecs, OptionSpecs>,
+): readonly string[] {
+  return Object.entries(options).flatMap(([name, spec]) => {
+    if (new Set(textsOf(parser, name)).size < 2) return [];
+    const rule = spec.onRepeat ?? (Array.isArray(input.options[name]) ? "warn" : null);
+    const problem = `--${kebabCase(name)} was given more than once`;
+    if (rule === "reject") throw usageError(path.join(" "), problem, "run the command once for each value");
+    return rule === "warn" ? [`${problem}; only the last value is used`] : [];
+  });
+}
+
+function textsOf(parser: CommandUnknownOpts, name: string): readonly string[] {
+  const collected: unknown = parser.getOptionValue(name);
+  return Array.isArray(collected) ? collected.map(String) : [];
+}
+
 function readGlobals(root: CommandUnknownOpts): GlobalInput {
   return readOptions({ path: [], specs: globalOptions }, root);
 }
@@ -275,27 +307,30 @@ function readOptions<O extends OptionSpecs>(
   parser: CommandUnknownOpts,
 ): Input<ArgumentSpecs, O>["options"] {
   const values = Object.entries(specs).map(([name, spec]) => {
-    const collected: unknown = parser.getOptionValue(name);
-    const typed = Array.isArray(collected) ? collected.map(String) : [];
-    return [name, readValue({ path, label: `--${kebabCase(name)}`, typed }, (texts) => spec.read(texts))];
+    const typed = textsOf(parser, name);
+    const source = { path, label: `--${kebabCase(name)}`, typed, isAccumulated: spec.onRepeat === "accumulate" };
+    return [name, readValue(source, (texts) => spec.read(texts))];
   });
   return Object.fromEntries(values) as Input<ArgumentSpecs, O>["options"]; // each value comes from the spec of its name
 }
 
 function readValue<T>(
-  source: { readonly path: readonly string[]; readonly label: string; readonly typed: readonly string[] },
+  source: {
+    readonly path: readonly string[];
+    readonly label: string;
+    readonly typed: readonly string[];
+    readonly isAccumulated?: boolean;
+  },
   read: (texts: readonly string[]) => T,
 ): T {
   try {
     return read(source.typed);
   } catch (error) {
     if (!(error instanceof InvalidValueError)) throw error;
-    throw new ProaError(
-      "USAGE",
-      `Cannot use ${source.label} ${JSON.stringify(source.typed.at(-1))}: ${error.message}`,
-      {
-        hint: `see ${helpCommand(source.path)}`,
-      },
-    );
+    const shown = source.isAccumulated === true ? source.typed : source.typed.slice(-1);
+    const values = shown.map((text) => JSON.stringify(text)).join(", ");
+    throw new ProaError("USAGE", `Cannot use ${source.label} ${values}: ${error.message}`, {
+      hint: `see ${helpCommand(source.path)}`,
+    });
   }
 }

@@ -8,7 +8,7 @@ const left = "\0";
 
 /** The option; true if it has no value. */
 export function prefixOption(description: string): OptionSpec<string | true | undefined> {
-  return option("prefix", (text) => text === left || text, description);
+  return { ...option("prefix", (text) => text === left || text, description), onRepeat: "warn" };
 }
 
 /** The command line with each lone `--prefix` marked: one at the end, or before another option. */

@@ -98,8 +98,13 @@ export function choice<const T extends string>(...words: readonly T[]): Parse<T>
   return Object.assign(parse, { words });
 }
 
-/** Splits a list at a separator and reads each element with `parse`. Empty elements are rejected. */
+/** A list as in {@link splitList}. An option of this type accumulates its occurrences. */
 export function list<T>(separator: string, parse: Parse<T>): Parse<readonly T[]> {
+  return Object.assign(splitList(separator, parse), { separator });
+}
+
+/** Splits a list at a separator and reads each element with `parse`. Empty elements are rejected. */
+export function splitList<T>(separator: string, parse: Parse<T>): Parse<readonly T[]> {
   return (value) =>
     value.split(separator).map((element) => {
       const trimmed = element.trim();

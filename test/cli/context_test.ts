@@ -5,6 +5,7 @@ import { join } from "node:path";
 import { saveContext } from "../../cli/client/contexts.ts";
 import { readContexts, withContext, type ConnectionSettings } from "../../src/client/contexts.ts";
 import { inTempDirectory } from "../helpers/temp_directory.ts";
+import { proa } from "./proa.ts";
 
 const prod = { endpoints: ["https://a:1"], ca: "/ca", cert: "/c", key: "/k", user: "ada", password: "p", space: "s" };
 
@@ -39,4 +40,24 @@ test("a contexts file of version 1 is read, and a malformed one is an error", ()
     expect([...read(sample).contexts]).toEqual([["a", { endpoints: ["a:1"], space: "s" }]]);
     for (const text of ["{", sample.replace("space", "spaec"), sample.replace(":1,", ":2,")])
       expect(() => read(text)).toThrow("Cannot read the contexts");
+  }));
+
+test("an error about a certificate file names the context that supplied the file", () =>
+  inTempDirectory(async (HOME) => {
+    const env = { HOME };
+    saveContext(env, "old", { endpoints: ["https://127.0.0.1:1"], ca: join(HOME, "gone/ca.crt") });
+    const { stderr } = await proa(["get", "k"], { env });
+    expect(stderr).toContain("the context old");
+    expect(stderr).toContain("proa context use --none");
+    expect((await proa(["get", "k"], { env: { HOME, PROA_CONTEXT: "old" } })).stderr).toContain("unset PROA_CONTEXT");
+    expect((await proa(["get", "k", "--ca", join(HOME, "other.crt")], { env })).stderr).not.toContain("context");
+  }));
+
+test("auth token explains that a certificate cannot be exchanged for a token", () =>
+  inTempDirectory(async (HOME) => {
+    saveContext({ HOME }, "admin", { endpoints: ["https://127.0.0.1:1"], cert: join(HOME, "root.crt") });
+    const { status, stderr } = await proa(["auth", "token"], { env: { HOME } });
+    expect(status).toBe(2);
+    expect(stderr).toContain("client certificate");
+    expect(stderr).toContain("proa user add NAME");
   }));

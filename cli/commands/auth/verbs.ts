@@ -20,7 +20,11 @@ export async function status(context: Context): Promise<void> {
 }
 
 export async function token({ ttl }: { readonly ttl: string | undefined }, context: Context): Promise<void> {
-  const { user: named } = context.globals;
+  const { user: named, tls } = context.globals;
+  if (named === null && typeof tls?.cert === "string")
+    throw new ProaError("USAGE", "Cannot sign in: a token requires a password, not a client certificate", {
+      hint: "run proa auth token --user NAME; to create a user with a password: proa user add NAME --role ROLE",
+    });
   if (named === null)
     throw new ProaError("USAGE", "Cannot sign in: no user was given", { hint: "proa auth token --user NAME" });
   const [user, password] = await credentials(named, context);

@@ -1,6 +1,6 @@
 /** `proa bench`: puts a cluster under load, and measures throughput and latency. */
 import { command, flag, option, optionOr } from "../../parser/command.ts";
-import { choice, duration, integer, list, percent } from "../../parser/values.ts";
+import { choice, duration, integer, percent, splitList } from "../../parser/values.ts";
 import { localNodesMax } from "../../../src/local/server_list.ts";
 
 /** Higher loss rates leave nothing to measure. */
@@ -40,13 +40,13 @@ const bench = command({
     local: option("nodes", integer(1, localNodesMax), "start a cluster of this many nodes for this run"),
     transport: option(
       "kinds",
-      list(",", choice("tcp", "udp")),
+      splitList(",", choice("tcp", "udp")),
       "with --local: the peer transport, tcp or udp; tcp,udp measures both, one row each",
       { defaultText: "tcp" },
     ),
     loss: option(
       "percents",
-      list(",", percent(lossPercentMax)),
+      splitList(",", percent(lossPercentMax)),
       "with --local: the percentage of peer packets to drop, such as 1 or 0,1,5; one row each",
     ),
     check: flag("record the history and verify that it is linearizable; requires --op mixed"),

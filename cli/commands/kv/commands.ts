@@ -123,7 +123,10 @@ const del = command({
   args: { key: optional(text, "one key; omit it for a range") },
   options: {
     ifRev: option("revision", integer(1), "only if the key was last changed at this revision, else exit 6"),
-    prefix: prefixOption("all keys with this prefix; without a value, the key argument is the prefix; '' is every key"),
+    prefix: {
+      ...prefixOption("all keys with this prefix; without a value, the key argument is the prefix; '' is every key"),
+      onRepeat: "reject",
+    },
     start: option("key", text, "the first key of a range"),
     end: option("key", text, "the end of the range, exclusive"),
     dryRun: flag("list the keys that would be deleted"),
@@ -155,7 +158,7 @@ const ls = command({
     prefix: prefixOption("the same as the argument"),
     start: option("key", text, "the first key of a range"),
     end: option("key", text, "the end of the range, exclusive"),
-    limit: option("number", integer(1, 0xffff_ffff), "at most this many keys; a note says when there are more"),
+    limit: option("number", integer(1, 0xffff_ffff), "at most this many keys; prints a note if there are more"),
     depth: option("levels", integer(1), "show this many levels below the prefix; deeper keys appear as one name/", {
       short: "d",
     }),
@@ -226,7 +229,7 @@ const history = command({
     "control how much history is retained (proa cluster set). Exits with 5 if there is none.",
   args: { key: required(text, "the key") },
   options: {
-    limit: option("number", integer(1, 0xffff_ffff), "at most this many versions; a note says when there are more"),
+    limit: option("number", integer(1, 0xffff_ffff), "at most this many versions; prints a note if there are more"),
     below: option("revision", integer(1), "only versions older than this revision"),
     consistency,
     keyEncoding,

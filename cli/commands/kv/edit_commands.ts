@@ -22,7 +22,7 @@ const edit = command({
 const args = { key: optional(text, "one key; omit it for a range") };
 
 const span = {
-  prefix: prefixOption("all keys with this prefix"),
+  prefix: { ...prefixOption("all keys with this prefix"), onRepeat: "reject" as const },
   start: option("key", text, "the first key of a range"),
   end: option("key", text, "the end of a range, exclusive"),
   rev: option("revision", integer(1), "the older revision", { defaultText: "for one key, its previous version" }),

@@ -15,7 +15,11 @@ const run = command({
     "With --restart, the program keeps running while the cluster is unreachable or a new key is invalid. --timeout applies to each request.",
   args: { cmd: rest(text, "the program and its arguments, after --") },
   options: {
-    prefix: { ...prefix, read: (texts: readonly string[]) => texts.map((each) => prefix.read([each])) },
+    prefix: {
+      ...prefix,
+      onRepeat: "accumulate",
+      read: (texts: readonly string[]) => texts.map((each) => prefix.read([each])),
+    },
     restart: flag("restart the program when a variable changes"),
     debounce: optionOr("duration", duration, "250ms", "with --restart: how long to collect further changes"),
     killAfter: optionOr("duration", duration, "10s", "with --restart: the time between SIGTERM and SIGKILL"),

@@ -5,8 +5,6 @@ import { list, text } from "../../parser/values.ts";
 const name = required(text, "the name of the user");
 const role = required(text, "the name of the role");
 
-const roleList = option("names", list(",", text), "the initial roles, such as app,ops");
-
 const add = command({
   path: ["user", "add"],
   summary: "Add a user",
@@ -16,14 +14,15 @@ const add = command({
     "whose common name is the user name.",
   args: { name },
   options: {
-    role: { ...roleList, read: (texts: readonly string[]) => texts.flatMap((each) => roleList.read([each]) ?? []) },
+    role: option("names", list(",", text), "the initial roles, such as app,ops"),
     noPassword: flag("the user authenticates with a client certificate"),
   },
   examples: [
     { command: "proa user add ada --role app", does: "asks for the password twice" },
     { command: "openssl rand -hex 16 | tee ada.password | proa user add ada", does: "from a script" },
   ],
-  run: async ({ args, options }, context) => (await import("./verbs.ts")).add({ ...args, ...options }, context),
+  run: async ({ args, options }, context) =>
+    (await import("./verbs.ts")).add({ ...args, ...options, role: options.role ?? [] }, context),
 });
 
 const passwd = command({

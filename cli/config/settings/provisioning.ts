@@ -45,7 +45,7 @@ export const provisioningSettings = {
     sample: "kv.example.org",
     option: option(
       "names",
-      (value) => list(",", hostName)(value.replaceAll(";", ",")),
+      Object.assign((value: string) => list(",", hostName)(value.replaceAll(";", ",")), { separator: "," }),
       "additional names for the certificate that the cluster issues to this node, such as that of a load balancer",
     ),
     toml: (names) => names.join(","),
