@@ -425,6 +425,20 @@ describe("leader, cluster and wait", () => {
     });
   });
 
+  test("wait leader and wait members need only one reachable node", async () => {
+    const service = await desertedEndpoint();
+    const servers = [1, 2, 3].map((id) => ({ id, replicate: service, service }));
+    const views = [1, 2, 3].map((id) => ({
+      ...report({ id, role: id === 2 ? "leader" : "follower", term: 8, leader: 2 }),
+      servers,
+    }));
+    const nodes = views.map((status) => ({ status, age_ms: 0 }));
+    await withServers([foreignNode(() => ok({ ...views[0], nodes }))], async ({ endpoint }) => {
+      expect((await proa(["wait", "members", "1,2,3", "-e", endpoint])).stdout).toBe("voters 1,2,3\n");
+      expect((await proa(["wait", "leader", "-e", endpoint])).stdout).toBe("leader 2, term 8\n");
+    });
+  });
+
   test("wait ends with 124 when its time is over", async () => {
     const reaction = await status();
     const unready: Reaction = {

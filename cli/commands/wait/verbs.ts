@@ -3,7 +3,7 @@ import { clientOf } from "../../client/client.ts";
 import { isAgreed, leaderOf, roleLines, silentLines } from "../../client/cluster_view.ts";
 import type { Context } from "../../context.ts";
 import { endpointsOf } from "../../client/endpoints.ts";
-import { survey } from "../../client/survey.ts";
+import { surveyAll } from "../../client/survey.ts";
 import { sleep } from "../../../src/lib/sleep.ts";
 import { isRecord, parseJson } from "../../../src/lib/json.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
@@ -11,7 +11,7 @@ import { ProaError } from "../../../src/lib/errors.ts";
 export async function waitForLeader(context: Context): Promise<void> {
   const client = clientOf(context);
   const found = await poll(context, "a leader", async () => {
-    const { reports, silent } = await survey(client, endpointsOf(context));
+    const { reports, silent } = await surveyAll(client, endpointsOf(context));
     const leader = leaderOf(reports);
     if (leader !== null && isAgreed(leader, reports)) return { done: { leader: leader.node_id, term: leader.term } };
     return { seen: [...roleLines(reports), ...silentLines(silent)] };
@@ -37,7 +37,7 @@ export async function waitUntilReady(context: Context): Promise<void> {
 export async function waitForMembers(ids: readonly number[], context: Context): Promise<void> {
   const client = clientOf(context);
   const found = await poll(context, `the voters ${ids.join(",")}`, async () => {
-    const { reports, silent } = await survey(client, endpointsOf(context));
+    const { reports, silent } = await surveyAll(client, endpointsOf(context));
     const leader = leaderOf(reports);
     const { voters, outgoing } = leader?.members ?? { voters: [], outgoing: [] };
     if (outgoing.length === 0 && voters.join() === ids.join()) return { done: { voters } };
