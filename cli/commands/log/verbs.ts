@@ -7,6 +7,7 @@ import { CorruptError, ProaError } from "../../../src/lib/errors.ts";
 import type { Entry, GroupId, Index, Membership } from "../../../src/raft/mod.ts";
 import { checkDirectory, inspectDirectory, type InspectedEntry, type StoredLog } from "../../../src/storage/mod.ts";
 import { decodeMembership, defaultSpace } from "../../../src/wire/mod.ts";
+import { recoveryHint } from "../node/corrupt_data.ts";
 import { groupOfSpace } from "../snapshot/survivor.ts";
 import { commandsIn } from "./entry_text.ts";
 
@@ -65,7 +66,7 @@ export function verifyLog({ directory: typed }: { readonly directory: string }, 
     "CHECK_FAILED",
     `Verification of ${directory} failed: ${problems[0] ?? ""}${others(problems.length - 1)}`,
     {
-      hint: "keep the directory for inspection, and replace the node by one with a new id and an empty directory",
+      hint: recoveryHint(directory),
     },
   );
 }

@@ -3,6 +3,7 @@ import { resolve } from "node:path";
 import type { NodeValues } from "../../config/node_settings.ts";
 import type { Context } from "../../context.ts";
 import { setProcessAuthorization } from "../../../src/client/credentials.ts";
+import { explainCorruption } from "./corrupt_data.ts";
 import { keepJoinedServers, rememberedJoin, runningCluster } from "./join.ts";
 import { errorReport } from "../../output/error_report.ts";
 import { err } from "../../output/output.ts";
@@ -240,13 +241,9 @@ function crashOnUncaughtError({
   process.on("unhandledRejection", crash);
 }
 
-/** Damaged bytes that get as far as this came from our own disk: those from elsewhere are dropped where they arrive. */
+/** A CorruptError that gets this far came from the node's own disk: corrupt network input is dropped on arrival. */
 function explained(error: unknown, data: string): unknown {
-  if (!(error instanceof CorruptError)) return error;
-  return new ProaError("DATA_CORRUPT", `Cannot use the data in ${data}: ${error.message}`, {
-    hint: "keep the directory for inspection, and replace the node by one with a new id and an empty directory",
-    cause: error,
-  });
+  return error instanceof CorruptError ? explainCorruption(error, data) : error;
 }
 
 /** Resolves at the end of stdin. What is written there is ignored. */

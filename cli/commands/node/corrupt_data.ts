@@ -1,0 +1,57 @@
+/** Explains why a node cannot apply the contents of its data directory, and how to recover. */
+import { existsSync } from "node:fs";
+import { join } from "node:path";
+import { CorruptError, ProaError } from "../../../src/lib/errors.ts";
+import { quoteWord } from "../../../src/lib/shell_quote.ts";
+import { commandsOfPayload } from "../../../src/machine/mod.ts";
+import { openSnapshotFiles, snapshotsDirectory } from "../../../src/storage/mod.ts";
+
+/** DATA_FOREIGN for the directory of an application's replica, otherwise DATA_CORRUPT. */
+export function explainCorruption(error: CorruptError, data: string): ProaError {
+  if (isOfReplica(error, data)) {
+    return new ProaError(
+      "DATA_FOREIGN",
+      `Cannot use the data in ${data}: it belongs to a proa/raft replica, not to a key-value node`,
+      { hint: "start the application that created it, and give this node another --data directory", cause: error },
+    );
+  }
+  return new ProaError("DATA_CORRUPT", `Cannot use the data in ${data}: ${error.message}`, {
+    hint: recoveryHint(data),
+    cause: error,
+  });
+}
+
+/** Covers both cases, because a corrupt log may not show whether other voters exist. */
+export function recoveryHint(data: string): string {
+  return (
+    "keep the directory. If a majority of the voters still runs, replace this node by one with a new id and an empty " +
+    `directory. Otherwise, as with a single voter, run proa snapshot save rescued.snapshot --data ${quoteWord(data)} ` +
+    "and restore that file; see docs/operating/backups.md"
+  );
+}
+
+/** The snapshots and log entries of a replica begin with a version byte that the key-value store never uses. */
+function isOfReplica(error: CorruptError, data: string): boolean {
+  const rejected = /unknown payload version (\d+)$/.exec(error.message)?.[1];
+  const version = snapshotVersion(join(data, snapshotsDirectory)) ?? Number(rejected);
+  return commandsOfPayload(Uint8Array.of(version)) !== null;
+}
+
+/** The first data byte of a snapshot in `directory`; undefined if there is no readable snapshot. */
+function snapshotVersion(directory: string): number | undefined {
+  if (!existsSync(directory)) return undefined;
+  try {
+    const snapshots = openSnapshotFiles(directory);
+    const name = snapshots.list().at(-1);
+    if (name === undefined) return undefined;
+    const reader = snapshots.open(name);
+    try {
+      return reader.read({ offset: 0, bytesMax: 1 })[0];
+    } finally {
+      reader.close();
+    }
+  } catch (error) {
+    if (error instanceof CorruptError || error instanceof ProaError) return undefined;
+    throw error;
+  }
+}
