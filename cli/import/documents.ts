@@ -82,6 +82,8 @@ async function readToml(text: string): Promise<Flattened> {
     return precise ?? date.toISOString().replace(".000", "");
   };
   try {
+    const marked = withInvalidDatesMarked(text);
+    if (marked !== text) parse(marked, { integersAsBigInt: true });
     return flatten(withLiterals(parse(text, { integersAsBigInt: true }), timeText));
   } catch (error) {
     if (!(error instanceof TomlError)) throw error;
@@ -91,6 +93,18 @@ async function readToml(text: string): Promise<Flattened> {
       "if the file is not TOML, name its format with --from",
     );
   }
+}
+
+/**
+ * The parser rolls February 30 and the hour 24 over to a later day. This replaces them with a month or hour that it
+ * rejects, so that parsing fails only where they are values, and not in strings, keys or comments.
+ */
+function withInvalidDatesMarked(text: string): string {
+  return text
+    .replace(/(\d{4})-(0[1-9]|1[0-2])-(29|3[01])/g, (date, year: string, month: string, day: string) =>
+      new Date(date).getUTCDate() === Number(day) ? date : `${year}-${Number(month) + 80}-${day}`,
+    )
+    .replace(/(?<![\d:])24(?=:00)/g, "94");
 }
 
 function withLiterals(value: unknown, timeText: (date: Date) => string): unknown {
