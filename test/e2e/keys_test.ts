@@ -113,6 +113,17 @@ test.skipIf(noTerminal !== null)(
   120_000,
 );
 
+test.skipIf(noTerminal !== null)(`a delete that exceeds history_bytes warns about its undo${leftOut(noTerminal)}`, () =>
+  onNode(async ({ client, sh }) => {
+    await sh("proa cluster set history_bytes=8KiB");
+    await client.put("small/1", "x");
+    await client.put("large/1", "x".repeat(20_000));
+    const del = (prefix: string) => sh(`script -qec "proa del --prefix ${prefix}" /dev/null </dev/null`);
+    expect(await del("small/")).not.toContain("warning");
+    expect(await del("large/")).toContain("exceeds history_bytes");
+  }),
+);
+
 test("an edit is saved by compare-and-set, and a conflict keeps the text", () =>
   onNode(async ({ client, sh }) => {
     const { lease } = await client.put("k", "1", { ttlMs: 600_000 });

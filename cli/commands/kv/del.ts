@@ -11,7 +11,7 @@ import { ProaError } from "../../../src/lib/errors.ts";
 import { revisionCondition } from "./condition.ts";
 import { typedRange } from "./range.ts";
 import { pages } from "./ls.ts";
-import { confirmEveryKey, printUndo } from "./undo.ts";
+import { confirmEveryKey, printUndo, spaceBytes, warnIfUndoExpires } from "./undo.ts";
 import { bytesOfJson, jsonBytes } from "../../../src/client/keys/key_text.ts";
 import { successor } from "../../../src/lib/key_order.ts";
 
@@ -33,6 +33,7 @@ export async function del(request: DelRequest, context: Context): Promise<void> 
   if (request.dryRun) return preview(target, request, context);
   const isEverything = target.kind === "range" && target.range.start.length === 0 && target.range.end === null;
   if (isEverything && !request.yes) await confirmEveryKey("Delete every key", context);
+  const bytesBefore = target.kind === "range" ? await spaceBytes(context) : null;
   const client = clientOf(context);
   const { requestId } = request;
   const deletion = await (target.kind === "key"
@@ -47,7 +48,9 @@ export async function del(request: DelRequest, context: Context): Promise<void> 
   const count = target.kind === "key" && deletion.deleted === 1 ? "" : ` deleted=${deletion.deleted}`;
   context.output.confirmation(deletion, `ok rev=${deletion.revision}${count}`);
   const { revision, deleted } = deletion;
-  if (target.kind === "range" && deleted > 0) printUndo(request, { from: revision - 1, until: revision }, context);
+  if (target.kind === "key" || deleted === 0) return;
+  printUndo(request, { from: revision - 1, until: revision }, context);
+  if (bytesBefore !== null) await warnIfUndoExpires({ bytesBefore, deleted }, context);
 }
 
 async function preview(target: DeletionTarget, { ifRev }: DelRequest, context: Context): Promise<void> {

@@ -1,9 +1,11 @@
 /** Safeguards of bulk changes at a terminal: the question before, and the command that undoes the change. */
+import { clientOf } from "../../client/client.ts";
 import { connectionFlags } from "../../client/connection_options.ts";
 import { endpointsOf } from "../../client/endpoints.ts";
 import type { Context } from "../../context.ts";
 import { stdoutIsTerminal } from "../../output/output.ts";
 import type { RangeOptions } from "./range.ts";
+import { readRules } from "../../../src/client/http/user_requests.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
 import { quoteLine } from "../../../src/lib/shell_quote.ts";
 
@@ -30,4 +32,43 @@ export function printUndo(
   if (keyEncoding !== "text") words.push("--key-encoding", keyEncoding);
   if (key !== undefined) words.push("--", key);
   context.output.note(`undo: proa kv revert ${quoteLine(words)}`);
+}
+
+/** The approximate size of a version in the history, in addition to its key and value. Bytes. */
+const versionOverheadBytes = 200;
+/** The time limit of a request that only serves the warning. Milliseconds. */
+const lookupMs = 1000;
+
+/** The size of the space's keys and values; null if it is unavailable, or if no undo command will be printed. */
+export async function spaceBytes(context: Context): Promise<number | null> {
+  const { globals, output } = context;
+  if (!stdoutIsTerminal() || globals.quiet || output.mode !== "table") return null;
+  const clusterWide = { ...context, globals: { ...globals, space: null } };
+  return lookUp(`/v1/spaces/${globals.space ?? "default"}`, "bytes", clusterWide);
+}
+
+/** Warns if the deleted data does not fit in the history. The size is an estimate, which concurrent writes distort. */
+export async function warnIfUndoExpires(
+  { bytesBefore, deleted }: { readonly bytesBefore: number; readonly deleted: number },
+  context: Context,
+): Promise<void> {
+  const [after, limit] = await Promise.all([spaceBytes(context), lookUp("/v1/settings", "history_bytes", context)]);
+  if (after === null || limit === null || bytesBefore - after + deleted * versionOverheadBytes <= limit) return;
+  context.output.note(
+    `proa: warning: the deleted data exceeds history_bytes (${limit}), so the undo command may already have expired`,
+  );
+}
+
+/** A numeric field of a response; null if the request fails, because a warning must not fail the command. */
+async function lookUp(path: string, field: string, context: Context): Promise<number | null> {
+  const now = performance.now();
+  const shareMs = context.globals.timeoutMs === null ? lookupMs : (context.deadline - now) / 4;
+  try {
+    const client = clientOf(context, { deadline: now + Math.min(lookupMs, shareMs) });
+    const value = (await readRules(client, path, `read ${field}`))[field];
+    return typeof value === "number" ? value : null;
+  } catch (error) {
+    if (error instanceof ProaError) return null;
+    throw error;
+  }
 }
