@@ -192,14 +192,12 @@ test("a request that was handed on too often is not handed on again", () =>
       ]);
       cluster.isolate(follower.id);
       await until(() => follower.node.view(0).leader === null);
-      const startedAt = performance.now();
-      // Only the node that was asked first waits for a leader.
-      expect(refusal(await ask(connection, { ...puts(["k"]), hops: 1 })).slice(0, 3)).toEqual([
+      // Only the first node on a request's path waits for a leader. Waiting here would time the test out.
+      expect(refusal(await ask(connection, { ...puts(["k"]), hops: 1, timeoutMs: 60_000 })).slice(0, 3)).toEqual([
         "notApplied",
         "NO_LEADER",
         "no",
       ]);
-      expect(performance.now() - startedAt).toBeLessThan(2000);
     });
   }));
 

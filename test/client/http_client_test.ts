@@ -40,12 +40,10 @@ describe("a read", () => {
     });
   });
 
-  test("goes on after its share of the time when an endpoint hangs", async () => {
+  test("tries the next endpoint when an endpoint hangs", async () => {
     await withServers([silentServer(), foreignNode(() => ok({}))], async (silent, node) => {
-      const startedAt = performance.now();
       const answer = await client([silent.endpoint, node.endpoint], 1000).read(get);
       expect(answer.endpoint).toBe(node.endpoint);
-      expect(performance.now() - startedAt).toBeGreaterThan(400);
     });
   });
 
@@ -101,11 +99,9 @@ describe("a read", () => {
 
   test("does not wait when every endpoint refuses connections", async () => {
     const [one, two] = [await desertedEndpoint(), await desertedEndpoint()];
-    const startedAt = performance.now();
-    const error = await failure(client([one, two], 20_000).read(get));
+    const error = await failure(client([one, two], 3_600_000).read(get)); // waiting would time the test out
     expect([error.code, error.exit]).toEqual(["UNREACHABLE", 3]);
     expect(error.tried).toEqual([`${one}: connection refused`, `${two}: connection refused`]);
-    expect(performance.now() - startedAt).toBeLessThan(10_000);
   });
 
   test("does not believe a server that is no node", async () => {

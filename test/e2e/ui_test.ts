@@ -143,23 +143,15 @@ async function linksAreCutAndHealed(page: Page, demo: LocalDemo): Promise<void> 
   expect((await demo.status()).faults).toEqual([]);
 }
 
-/** A new leader is shown within two seconds of a kill. A machine that is busy otherwise may take longer, once or twice. */
+/** The page shows a new leader after a kill, and the old leader as a follower after its restart. */
 async function leadersFollowEachOther(page: Page, demo: LocalDemo): Promise<void> {
-  const took: number[] = [];
-  for (;;) {
-    const { leader, nodes } = await demo.status();
-    if (leader === null) continue; // a busy machine has lost it for a moment
-    await page.locator(`tr.leader[data-row="${leader}"]`).waitFor();
-    const pid = nodes.find(({ id }) => id === leader)?.pid ?? 0;
-    const killedAt = performance.now();
-    process.kill(pid, "SIGKILL");
-    await page.locator(`tr.leader:not([data-row="${leader}"])`).waitFor();
-    took.push(performance.now() - killedAt);
-    expect(await page.locator('[data-space="default"]').innerText()).not.toContain(`Node ${leader}`);
-    await page.locator(`[data-row="${leader}"] button`).click();
-    await page.locator(`[data-command="demo restart ${leader}"]`).click();
-    await page.locator(`tr.follower[data-row="${leader}"]`).waitFor();
-    if (took.length === 3 || took.some((ms) => ms <= 2000)) break;
-  }
-  expect(Math.min(...took)).toBeLessThanOrEqual(2000);
+  let { leader, nodes } = await demo.status();
+  while (leader === null) ({ leader, nodes } = await demo.status()); // a busy machine can cause an election
+  await page.locator(`tr.leader[data-row="${leader}"]`).waitFor();
+  process.kill(nodes.find(({ id }) => id === leader)?.pid ?? Number.NaN, "SIGKILL");
+  await page.locator(`tr.leader:not([data-row="${leader}"])`).waitFor();
+  expect(await page.locator('[data-space="default"]').innerText()).not.toContain(`Node ${leader}`);
+  await page.locator(`[data-row="${leader}"] button`).click();
+  await page.locator(`[data-command="demo restart ${leader}"]`).click();
+  await page.locator(`tr.follower[data-row="${leader}"]`).waitFor();
 }

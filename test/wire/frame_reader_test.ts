@@ -79,13 +79,8 @@ describe("a stream of frames", () => {
   test("costs no more than linear time for a large frame in tiny pieces", () => {
     const message = appendOf(route, 3_000_000);
     const frame = streamOf([message]);
-    const elapsed = (pieceBytes: number): number => {
-      const startedMs = performance.now();
-      expect(feedInPieces(new FrameReader(receiver, frameBytesMax), frame, () => pieceBytes)).toEqual([message]);
-      return performance.now() - startedMs;
-    };
-    // 30,000 pieces: copying what came before with each would move 45 GB.
-    expect(elapsed(100)).toBeLessThan(3000);
+    // 300,000 pieces: copying the earlier bytes again for each would move 450 GB and time the test out.
+    expect(feedInPieces(new FrameReader(receiver, frameBytesMax), frame, () => 10)).toEqual([message]);
   });
 });
 
