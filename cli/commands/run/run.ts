@@ -42,7 +42,7 @@ export async function runWithKeys(request: RunRequest, context: Context): Promis
   const current = (): Variables => {
     const all = sources.flatMap(({ items, prefix }) => [...variablesOf(items, prefix, request)]);
     if (Buffer.byteLength(all.join()) <= environmentBytesMax) return Object.fromEntries(all);
-    throw new ProaError("TOO_LARGE", `The variables have more than ${environmentBytesMax} bytes in total`);
+    throw new ProaError("TOO_LARGE", `The environment variables exceed ${environmentBytesMax} bytes`);
   };
   // A restart must stop the program's children too, which takes a separate group. Such a group has no terminal.
   const processes = isatty(0) && !request.restart ? new ForegroundProcess() : await isolatedProcesses();

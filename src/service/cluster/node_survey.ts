@@ -94,7 +94,7 @@ class NodeSurvey {
       return { id, service, status, reason: null, age_ms: 0 };
     }
     const { status, reason, at } = this.subjectOf({ id, service });
-    if (at === null) return { id, service, status: null, reason: "no answer", age_ms: 0 };
+    if (at === null) return { id, service, status: null, reason: "timed out", age_ms: 0 };
     return { id, service, status, reason, age_ms: Math.round(clock.now() - at) };
   }
 
