@@ -1,4 +1,4 @@
-/** The entry on Bun, and of the compiled executable. */
+/** The entry point on Bun, and of the compiled executable. */
 import { main } from "./main.ts";
 import { bunRuntime } from "../src/runtime/bun.ts";
 

@@ -1,4 +1,4 @@
-/** What every command is given beside its own input: the global flags as they hold now, and the machine it runs on. */
+/** What every command receives in addition to its own input: the resolved global options and the environment. */
 import { Output, stdoutIsTerminal, wantsColor } from "./output/output.ts";
 import type { OutputMode } from "./output/output.ts";
 import type { Runtime } from "../src/runtime/runtime.ts";
@@ -11,13 +11,13 @@ export interface Context {
   readonly env: Environment;
   readonly globals: Globals;
   readonly output: Output;
-  /** All commands that there are, for what completes a command line. */
+  /** All commands, for completion. */
   readonly commands: readonly CommandOutline[];
-  /** When the whole command must be over, on the clock of `performance.now()`: `--timeout`, else 5 s, after the start. */
+  /** The command's deadline on the clock of `performance.now()`: its start plus `--timeout`, or plus 5 s. */
   readonly deadline: number;
 }
 
-/** A command without what it does: how it is typed, and what its help says. */
+/** A command's syntax and help text, without its implementation. */
 export interface CommandOutline {
   /** The words that name it after `proa`. */
   readonly path: readonly string[];
@@ -34,7 +34,7 @@ export interface CommandOutline {
 export interface ArgumentOutline {
   readonly description: string;
   readonly arity: "required" | "optional" | "rest";
-  /** All that it may be, where that is a few words. */
+  /** The allowed values, if there are only a few. */
   readonly words: readonly string[];
 }
 
@@ -46,25 +46,25 @@ export interface OptionOutline {
   readonly placeholder: string | null;
   /** Whether the value may be left out. */
   readonly valueOptional: boolean;
-  /** What help says about the default; null for none. */
+  /** The description of the default in the help; null for none. */
   readonly defaultText: string | null;
-  /** All that its value may be, where that is a few words. */
+  /** The allowed values, if there are only a few. */
   readonly words: readonly string[];
 }
 
 /** The global flags after flag > environment > default. */
 export interface Globals {
-  /** `host:port` each, with `https://` before it where TLS was named; null when none was named. */
+  /** Each is `host:port`, preceded by `https://` if TLS was specified; null if no endpoint was given. */
   readonly endpoints: readonly string[] | null;
-  /** The files of certificates, as far as they were named; left out when none was. */
+  /** The certificate files that were given; omitted if there are none. */
   readonly tls?: TlsPaths | undefined;
-  /** `name` or `name:password`; null when none was named. */
+  /** `name` or `name:password`; null if no user was given. */
   readonly user: string | null;
   /** The token of the saved context, unless PROA_TOKEN overrides it. */
   readonly token?: string | undefined;
   /** The name of the saved context that completed these options. */
   readonly context?: string;
-  /** The space that the command is about; null: `default`, and where the command is about none. */
+  /** The command's space; null for `default`, and for commands that do not operate on a space. */
   readonly space: string | null;
   readonly output: OutputMode;
   /** Null when not given: then {@link timeoutMsDefault}, unless the command has a default of its own. */
@@ -74,7 +74,7 @@ export interface Globals {
   readonly color: "auto" | "always" | "never";
 }
 
-/** How long a command may take unless said otherwise. */
+/** The default timeout of a command. */
 export const timeoutMsDefault = 5000;
 
 /** The context of a command that starts at `startedAt` on the clock of `performance.now()`. */

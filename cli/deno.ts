@@ -1,4 +1,4 @@
-/** The entry on Deno. */
+/** The entry point on Deno. */
 import { main } from "./main.ts";
 import { denoRuntime } from "../src/runtime/deno.ts";
 

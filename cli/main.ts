@@ -43,7 +43,7 @@ export async function main(runtime: Runtime): Promise<never> {
   process.exit(0);
 }
 
-/** What signals and stray errors mean for a command that does not listen to them itself. */
+/** Installs the default handling of signals and uncaught errors, for commands without their own listeners. */
 function endByDefault(fail: (error: unknown) => never): void {
   const events = {
     SIGINT: () => process.exit(exitOfSignal.SIGINT),
@@ -128,7 +128,7 @@ async function knownPage(path: readonly string[], env: Environment): Promise<str
   const { terminalColumns } = await import("./parser/terminal.ts");
   const page = helpPage(fullPath(path), commands, terminalColumns(env));
   if (page !== null) return page;
-  parseCommandLine(path, commands); // says which word is unknown, and what is like it
+  parseCommandLine(path, commands); // throws with the unknown word and a suggestion
   throw new ProaError("USAGE", `Cannot show help for proa ${path.join(" ")}: there is no such command`, {
     hint: "see proa help",
   });
@@ -141,7 +141,7 @@ function missingVerb(path: readonly string[]): ProaError {
   });
 }
 
-/** Whether errors are to be JSON: asked of the raw words, because the command line itself may be what is wrong. */
+/** Whether to print errors as JSON. Examines the raw arguments, because the command line itself may be invalid. */
 function wantsJson(argv: readonly string[], env: Environment): boolean {
   const words = argv.slice(0, argv.includes("--") ? argv.indexOf("--") : undefined).join(" ");
   if (/(^| )--json( |$)/.test(words)) return true;

@@ -1,5 +1,5 @@
 #!/usr/bin/env node
-/** The entry on Node.js: what the npm package calls `proa`. */
+/** The entry point on Node.js: the `proa` command of the npm package. */
 import process from "node:process";
 import { ProaError } from "../src/lib/errors.ts";
 import { requireSqlite } from "../src/runtime/node_version.ts";

@@ -1,4 +1,4 @@
-/** Which proa this is. */
+/** The version of this build. */
 import packageJson from "../package.json" with { type: "json" };
 
 /** Set by the build of the executable, with the revision it was built from. */

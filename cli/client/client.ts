@@ -1,12 +1,12 @@
-/** The client that a command talks with: its endpoints, its deadline, and what `--verbose` shows of it. */
+/** The HTTP client of a command: its endpoints, its deadline and its `--verbose` trace. */
 import type { Context } from "../context.ts";
 import { timeoutMsDefault } from "../context.ts";
 import { endpointsOf } from "./endpoints.ts";
 import { HttpClient } from "../../src/client/http/client.ts";
 
 /**
- * A client until the end of the command's time. Without --timeout that time begins now: so neither a slow
- * input nor the pages that came before use up that of a request.
+ * A client with the command's deadline. Without --timeout, the default timeout starts now, so that slow input and
+ * earlier pages do not count against a request.
  */
 export function clientOf(
   context: Context,

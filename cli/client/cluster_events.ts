@@ -4,12 +4,12 @@ import { type EventsEnd, NodeEvents } from "./node_events.ts";
 import { type ReceivedEvent, Timeline } from "../../src/events/mod.ts";
 import type { ProaError } from "../../src/lib/errors.ts";
 
-/** How long an event waits for those of other nodes that may have led to it. Milliseconds. */
+/** How long an event is held back for events of other nodes that may have caused it. Milliseconds. */
 const holdMs = 250;
 
 export interface EventServer {
   readonly id: number;
-  /** Its service port. */
+  /** The address of the node's service port. */
   readonly service: string;
 }
 
@@ -17,18 +17,18 @@ export class ClusterEvents {
   private readonly timeline = new Timeline();
   private readonly arrivals = new WeakMap<ReceivedEvent, number>();
   private readonly sources = new Map<number, NodeEvents>();
-  /** How the first answer of each node ended. */
+  /** How each node's first response ended. */
   private readonly ends = new Map<number, EventsEnd>();
-  /** Why nothing more will come; null while something may. */
+  /** The error that ended the stream; null while more events may arrive. */
   problem: ProaError | null = null;
 
-  /** `note` is told what is wrong with nodes, for people. */
+  /** `note` receives human-readable messages about node failures. */
   constructor(
     private readonly context: Context,
     private readonly note: (text: string) => void,
   ) {}
 
-  /** Reads what those of `servers` keep that it does not know yet. */
+  /** Reads the retained events of those `servers` that have not been read yet. */
   async read(servers: readonly EventServer[]): Promise<void> {
     const unknown = new Map(servers.filter(({ id }) => !this.sources.has(id)).map((server) => [server.id, server]));
     await Promise.all([...unknown.values()].map((server) => this.readOne(server)));
@@ -58,14 +58,14 @@ export class ClusterEvents {
     if (end.kind !== "ended") this.note(`${node} ${troubleOf(end)}`);
   }
 
-  /** How many nodes have told something, and how many could not because they run an older program. */
+  /** How many nodes returned their events, and how many could not because they run an older build. */
   get heard(): { readonly nodes: number; readonly untold: number } {
     const kinds = [...this.ends.values()].map(({ kind }) => kind);
     const count = (wanted: EventsEnd["kind"]): number => kinds.filter((kind) => kind === wanted).length;
     return { nodes: count("ended"), untold: count("untold") };
   }
 
-  /** Goes on with what happens on all nodes that were read, until {@link stop} and the end of the nodes. */
+  /** Follows new events on all nodes that were read, until {@link stop} has been called and the nodes disconnect. */
   follow(): void {
     for (const [id, end] of this.ends) {
       this.ends.delete(id);
@@ -77,12 +77,12 @@ export class ClusterEvents {
     for (const source of this.sources.values()) source.stop();
   }
 
-  /** All that has come and was not taken, in order. */
+  /** All received events that have not been taken yet, in order. */
   takeAll(): readonly ReceivedEvent[] {
     return this.timeline.take();
   }
 
-  /** The same without what another node may still say something about that came before. */
+  /** Like {@link takeAll}, but holds back recent events, whose causes may still arrive from other nodes. */
   takeSettled(): readonly ReceivedEvent[] {
     const latest = performance.now() - holdMs;
     return this.timeline.take((event) => (this.arrivals.get(event) ?? 0) <= latest);

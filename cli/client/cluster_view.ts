@@ -1,23 +1,23 @@
-/** One picture of the cluster, made of what each node says about itself. Pure: asks no node itself. */
+/** Combines the status reports of the nodes into one view of the cluster. Sends no requests. */
 import type { NodeReport, PeerReport } from "../../src/client/node_status.ts";
 import { type Alarm, stopsNode } from "../../src/lib/alarms.ts";
 import { assess, replicating, unavailableText, type Verdict } from "../../src/lib/cluster_health.ts";
 
 export { leaderOf } from "../../src/lib/cluster_health.ts";
 
-/** The answers of all nodes that were asked. */
+/** The responses of all queried nodes. */
 export interface Survey {
   readonly reports: readonly NodeReport[];
-  /** Endpoints without a report, and what they said. */
+  /** The endpoints that returned no report, with the reason. */
   readonly silent: readonly { readonly endpoint: string; readonly reason: string }[];
 }
 
-/** Why there is no report from some endpoints, a line each, as errors name them. */
+/** One line for each endpoint without a report, in the format of error messages. */
 export function silentLines(silent: Survey["silent"]): readonly string[] {
   return silent.map(({ endpoint, reason }) => `${endpoint}: ${reason}`);
 }
 
-/** The role of each node that answered, a line each. */
+/** One line with the role of each node that responded. */
 export function roleLines(reports: Survey["reports"]): readonly string[] {
   return reports.map(({ node_id, role, term }) => `node ${node_id}: ${role} in term ${term}`);
 }
@@ -33,14 +33,14 @@ export type Health = Verdict | "conflict";
 
 export interface NodeRow {
   readonly id: number;
-  /** Null where the node does not answer. */
+  /** Null if the node does not respond. */
   readonly role: string | null;
   readonly term: number | null;
   readonly service: string;
-  /** The last index that it is known to store; null without a leader that knows. */
+  /** The last index that the node is known to store; null if no leader reports it. */
   readonly match: number | null;
   readonly applied: number | null;
-  /** Entries that it lacks; null on the leader, and without one. */
+  /** How many entries the node is behind; null for the leader, and if there is no leader. */
   readonly lag: number | null;
   readonly rtt_ms: number | null;
   readonly state: NodeState;
@@ -51,29 +51,29 @@ export interface NodeRow {
 export interface ClusterView {
   readonly cluster: string | null;
   readonly cluster_id: string | null;
-  /** The space that this is about. */
+  /** The space that the view describes. */
   readonly space: string;
   readonly term: number;
   readonly leader: number | null;
-  /** How many voters decide. */
+  /** The number of voters that form a majority. */
   readonly quorum: number;
   readonly voters: number;
-  /** Voters that take part: they answer, and the leader hears them. */
+  /** The voters that respond and are in contact with the leader. */
   readonly voters_active: number;
   readonly health: Health;
-  /** What is wrong, one sentence each. */
+  /** The problems, one sentence each. */
   readonly problems: readonly string[];
   readonly alarms: readonly Alarm[];
   readonly unavailable_spaces: readonly string[];
   readonly nodes: readonly NodeRow[];
 }
 
-/** A follower that lacks no more entries than this is up to date: they are on their way. */
+/** A follower that lags by at most this many entries counts as up to date: the entries are in flight. */
 const lagMax = 10;
 
-/** Puts the reports together. */
+/** Combines the reports. */
 export function clusterView({ reports: answers, silent }: Survey, space = "default"): ClusterView {
-  const reports = answers.filter(({ role }) => role !== "none"); // the others do not have the space that is looked at
+  const reports = answers.filter(({ role }) => role !== "none"); // the other nodes do not host the space
   const { verdict, leader, authority, activeVoters, alarms, unavailableSpaces } = assess(answers);
   const nodes = authority === null ? [] : rowsOf({ authority, leader, reports, alarms });
   const voters = authority?.members.voters.length ?? 0;
@@ -105,11 +105,11 @@ export function clusterView({ reports: answers, silent }: Survey, space = "defau
 export interface KnownLeader {
   readonly leader: number;
   readonly term: number;
-  /** Null where the node that knows the leader does not know its service port. */
+  /** Null if the reporting node does not know the leader's service port. */
   readonly service: string | null;
 }
 
-/** The leader that is known in the newest term in which a node knows one: there is at most one in a term. */
+/** The leader of the highest term for which any node reports one. A term has at most one leader. */
 export function knownLeader(reports: readonly NodeReport[]): KnownLeader | null {
   let known: KnownLeader | null = null;
   for (const { leader, term, servers } of reports) {
@@ -138,7 +138,7 @@ interface Sources {
 function rowsOf({ authority, leader, reports, alarms }: Sources): readonly NodeRow[] {
   const { voters, outgoing, learners } = authority.members;
   const members = new Set([...voters, ...outgoing, ...learners]);
-  const isWhole = (authority.group ?? 0) === 0; // else only some nodes have the space
+  const isWhole = (authority.group ?? 0) === 0; // other spaces may be hosted by only some nodes
   const servers = authority.servers.filter(({ id }) => isWhole || members.has(id));
   return servers.map(({ id, service }) => {
     const report = reports.find(({ node_id }) => node_id === id) ?? null;
@@ -173,7 +173,7 @@ function stateOf(node: {
   return node.peer.state === "probe" || node.peer.lag > lagMax ? "catching_up" : "ok";
 }
 
-/** What cannot be true of one cluster. */
+/** Contradictions which show that the reports cannot come from one cluster. */
 function conflictsOf(reports: readonly NodeReport[]): readonly string[] {
   const conflicts: string[] = [];
   const [first] = reports;
@@ -190,7 +190,7 @@ function conflictsOf(reports: readonly NodeReport[]): readonly string[] {
   return conflicts;
 }
 
-/** Why nodes of one cluster never meet: they speak of the same thing in different ways. */
+/** Differences in configuration that keep the nodes of one cluster from communicating. */
 function disagreementsOf(reports: readonly NodeReport[]): readonly string[] {
   const ways = [
     {

@@ -1,4 +1,4 @@
-/** Which endpoints a command talks to: the ones it was given, else those of this user's running demo, else the usual ports. */
+/** Selects a command's endpoints: the given ones, else those of this user's running demo, else the default ports. */
 import { defaultEndpoints } from "../../src/client/endpoints.ts";
 import { ProaError } from "../../src/lib/errors.ts";
 import { quoteLine } from "../../src/lib/shell_quote.ts";
@@ -10,7 +10,7 @@ export function endpointsOf(context: Context): readonly string[] {
   return namedEndpoints(context) ?? demoServices(context.env)?.endpoints ?? defaultEndpoints;
 }
 
-/** Those that `--endpoints` or PROA_ENDPOINTS names; null where neither does. */
+/** The endpoints from `--endpoints` or PROA_ENDPOINTS; null if neither is set. */
 export function namedEndpoints({ globals }: Pick<Context, "globals">): readonly string[] | null {
   return globals.endpoints?.map(withoutScheme) ?? null;
 }

@@ -1,4 +1,4 @@
-/** The client library as a command uses it, for what needs many requests on one connection. */
+/** The client library, for commands that send many requests on one connection. */
 import type { Context } from "../context.ts";
 import { timeoutMsDefault } from "../context.ts";
 import { endpointsOf } from "./endpoints.ts";

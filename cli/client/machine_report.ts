@@ -1,11 +1,11 @@
-/** What `GET /v1/machine` says, as far as a client looks at it. A node of an older build says nothing of it. */
+/** The fields of `GET /v1/machine` that the CLI uses. Older builds do not report them. */
 import { isRecord, parseJson } from "../../src/lib/json.ts";
 
 export interface MachineReport {
-  /** The same for all nodes on one machine; null where the system does not tell. */
+  /** Identical for all nodes on one machine; null if the system does not provide it. */
   readonly machine: string | null;
   readonly host: string | null;
-  /** How much the clock of the node is ahead of ours, give or take `clockErrorMs`. */
+  /** How far the node's clock is ahead of the local clock, give or take `clockErrorMs`. */
   readonly clockAheadMs: number;
   readonly clockErrorMs: number;
   readonly start: StartReport | null;
@@ -25,7 +25,7 @@ export interface CertificateReport {
 }
 
 export interface StartReport {
-  /** Where it listens. */
+  /** The node's listen addresses. */
   readonly replicate: string;
   readonly service: string;
   readonly directory: string;
@@ -42,7 +42,10 @@ export interface DiskReport {
   readonly usedBytes: number;
 }
 
-/** Reads an answer that was asked for at `askedAt` and came at `answeredAt`, both as `Date.now()` gives them. Null for anything else. */
+/**
+ * Parses a response that was requested at `askedAt` and received at `answeredAt`, both from `Date.now()`. Null if it is
+ * not a machine report.
+ */
 export function parseMachineReport(
   body: Uint8Array,
   { askedAt, answeredAt }: { readonly askedAt: number; readonly answeredAt: number },

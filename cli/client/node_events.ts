@@ -1,4 +1,4 @@
-/** The events of one node: those that it keeps, and then those that happen, across restarts of the node. */
+/** Reads the events of one node: first the retained events, then new ones, across restarts of the node. */
 import type { Context } from "../context.ts";
 import { clientOf } from "./client.ts";
 import { parseServerError } from "../../src/client/http/server_error.ts";
@@ -10,10 +10,12 @@ import { sleep } from "../../src/lib/sleep.ts";
 
 /** How long a node may take to respond, unless half of --timeout is longer. */
 const patienceMsMin = 2000;
-/** How long to wait before a node that was lost is asked again. Milliseconds. */
+/** The delay before reconnecting to a node. Milliseconds. */
 const retryMs = 300;
 
-/** How an answer ended. `untold`: the node runs a program that has no events; `noSpace`: the space does not exist, or no longer. */
+/**
+ * How a response ended. `untold`: the node's build has no events. `noSpace`: the space does not exist, or was deleted.
+ */
 export type EventsEnd =
   | { readonly kind: "ended" | "untold" }
   | { readonly kind: "failed"; readonly reason: string }
@@ -21,9 +23,9 @@ export type EventsEnd =
 
 export interface EventListener {
   event(event: ReceivedEvent): void;
-  /** Some that came before the next one are no longer kept. */
+  /** The node has discarded some events before the next one. */
   missed(): void;
-  /** The node went away, or was never there. */
+  /** The node became unreachable, or was never reached. */
   lost(end: EventsEnd): void;
   back(): void;
 }
@@ -39,12 +41,15 @@ export class NodeEvents {
     private readonly listener: EventListener,
   ) {}
 
-  /** Reads what the node keeps, after what was read before. */
+  /** Reads the node's retained events after the last one that was read. */
   readKept(): Promise<EventsEnd> {
     return this.read("?follow=false");
   }
 
-  /** Reads on until {@link stop}, or until there is no such space, also when the node is away for a while. `isLost` says whether it is at first. */
+  /**
+   * Follows the events until {@link stop} or until the space does not exist, and reconnects after failures. `isLost`:
+   * whether the node is unreachable at the start.
+   */
   async follow(isLost: boolean): Promise<void> {
     this.isLost = isLost;
     while (!this.isStopped) {
@@ -56,7 +61,7 @@ export class NodeEvents {
     }
   }
 
-  /** Ends {@link follow} once the node is gone. */
+  /** Ends {@link follow} when the current connection ends. */
   stop(): void {
     this.isStopped = true;
   }
@@ -97,7 +102,7 @@ export class NodeEvents {
   }
 }
 
-/** Whether events of one start of the node are missing. A restart shows by itself. */
+/** Whether events within one boot of the node are missing. A restart is visible without a note. */
 function isGap(data: string): boolean {
   const [, after, before] = /"after":"(\d+)-\d+","before":"(\d+)-/.exec(data) ?? [];
   return after === before;

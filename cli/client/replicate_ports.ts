@@ -1,4 +1,4 @@
-/** Finds out whether a command was sent to the port on which nodes talk to each other, instead of the one for clients. */
+/** Detects a command that was sent to a node's replicate port instead of its service port. */
 import { defaultEndpoints } from "../../src/client/endpoints.ts";
 import { exchange } from "../../src/client/http/exchange.ts";
 import { isRecord, parseJson } from "../../src/lib/json.ts";
@@ -6,19 +6,22 @@ import { ProaError } from "../../src/lib/errors.ts";
 import { ownTime } from "../../src/lib/own_time.ts";
 import { servicePortOffset } from "../../src/local/server_list.ts";
 
-/** How long the service port beside it may take to answer, by our own time, and at the most. Milliseconds. */
+/**
+ * The timeout for probing the service port, as measured by `ownTime`, and its upper bound in real time. Milliseconds.
+ */
 const patienceMs = 500;
 const patienceMaxMs = 5000;
 
 /**
- * `error` as it was thrown; where no endpoint answered, and the usual service port beside one of them says that it is a
- * replicate port, an error that says so.
+ * Returns `error`, or a more specific error if no endpoint responded and the node at the corresponding default service
+ * port reports that endpoint as its replicate port.
  */
 export async function explainedByPorts(error: unknown): Promise<unknown> {
   if (!(error instanceof ProaError) || !["UNREACHABLE", "WAIT_TIMEOUT", "READ_TIMEOUT"].includes(error.code))
     return error;
   const endpoints = new Set(error.tried.flatMap((line) => /^(\S+:\d+): /.exec(line)?.[1] ?? []));
-  for (const usual of defaultEndpoints) endpoints.delete(usual); // service ports: what listens beside them may be another program
+  // These are service ports; the offset port may belong to another program.
+  for (const usual of defaultEndpoints) endpoints.delete(usual);
   const found = (await Promise.all([...endpoints].map(serviceBeside))).flatMap((service) => service ?? []);
   const [first] = found;
   if (first === undefined) return error;
@@ -43,7 +46,7 @@ interface Ports {
   readonly service: string;
 }
 
-/** The node whose replicate port is `endpoint`, if it serves clients at the usual port beside it. */
+/** The node whose replicate port is `endpoint`, if its service port is at the default offset. */
 async function serviceBeside(endpoint: string): Promise<Ports | null> {
   const [, host = "", portText = ""] = /^(.+):(\d+)$/.exec(endpoint) ?? [];
   const port = Number(portText);

@@ -1,4 +1,6 @@
-/** How a command speaks to nodes: with TLS where it names certificates or `https://`, and where it means a demo that does. */
+/**
+ * Decides whether a command uses TLS: it does with certificate files, `https://` endpoints, or a demo that uses TLS.
+ */
 import { demoServices, namedEndpoints } from "./endpoints.ts";
 import type { Context } from "../context.ts";
 import { isNamedSecure } from "../../src/client/endpoints.ts";
@@ -18,7 +20,7 @@ export function tlsPathsOf(context: Context): TlsPaths | null {
   return globals.endpoints?.some((endpoint) => isNamedSecure(endpoint) === true) === true ? noFiles : null;
 }
 
-/** Makes all requests of this process speak as `context` says. */
+/** Applies the TLS settings of `context` to all requests of this process. */
 export async function secureRequests(context: Context): Promise<void> {
   const paths = tlsPathsOf(context);
   if (paths === null) return;

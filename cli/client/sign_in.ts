@@ -1,9 +1,11 @@
-/** Whose requests a command sends: who is named by --user or PROA_USER, with a password that is known or asked for, or PROA_TOKEN. */
+/**
+ * Authenticates a command's requests: with --user or PROA_USER and a given or prompted password, or with PROA_TOKEN.
+ */
 import type { Context } from "../context.ts";
 import { askPassword } from "../input/password.ts";
 import { authorizationOf, setProcessAuthorization } from "../../src/client/credentials.ts";
 
-/** Groups of commands that ask no cluster, or what nodes tell everybody: nobody is asked for a password on their account. */
+/** Command groups that contact no cluster, or use only public routes. They never prompt for a password. */
 const offline: ReadonlySet<string> = new Set([
   "version",
   "config",
@@ -16,7 +18,7 @@ const offline: ReadonlySet<string> = new Set([
   "context",
 ]);
 
-/** Lets all requests of this process come from the user that `context` names. */
+/** Authenticates all requests of this process as the user in `context`. */
 export async function signIn({ globals, env }: Context, path: readonly string[]): Promise<void> {
   if (offline.has(path[0] ?? "")) return;
   const { user } = globals;

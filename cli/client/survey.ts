@@ -1,4 +1,4 @@
-/** Asks every node of a cluster for its own view, all at once. */
+/** Queries the status of every node of a cluster concurrently. */
 import type { Survey } from "./cluster_view.ts";
 import type { HttpClient } from "../../src/client/http/client.ts";
 import { isNodeReport, parseNodeReport } from "../../src/client/node_status.ts";
@@ -8,17 +8,17 @@ import type { ProaError } from "../../src/lib/errors.ts";
 import type { Exchange } from "../../src/client/http/exchange.ts";
 import { isRecord, parseJson } from "../../src/lib/json.ts";
 
-/** How long a node may take to say how it is, in milliseconds: it never waits for others to answer this. */
+/** The timeout of a status request, in milliseconds. A node responds without waiting for other nodes. */
 const patienceMs = 1000;
 
 export interface LocatedSurvey extends Survey {
-  /** Where each node answered. */
+  /** The endpoint at which each node responded. */
   readonly endpointOf: ReadonlyMap<NodeReport, string>;
 }
 
 /**
- * What the nodes at `endpoints`, and all others that they know, say. Each node is reported once. Throws UNAUTHORIZED or FORBIDDEN
- * where none lets this user in.
+ * The reports of the nodes at `endpoints` and of all other nodes that they list, one per node. Throws UNAUTHORIZED or
+ * FORBIDDEN if no node admits this user.
  */
 export async function survey(client: HttpClient, endpoints: readonly string[]): Promise<LocatedSurvey> {
   const asked = new Set(endpoints);
@@ -66,11 +66,11 @@ export interface Reply {
   readonly report: NodeReport | null;
   /** Why there is no report. */
   readonly reason: string;
-  /** The same, where the node does not let this user in. */
+  /** The error if the node denied access to this user. */
   readonly refusal: ProaError | null;
 }
 
-/** What the node at each endpoint says, without a look at the others. */
+/** The report of the node at each endpoint, without discovering other nodes. */
 export async function askAll(client: HttpClient, endpoints: readonly string[]): Promise<readonly Reply[]> {
   return (await client.askEach(endpoints, { method: "GET", path: "/api/status" }, patienceMs)).map(replyOf);
 }

@@ -1,9 +1,9 @@
-/** Which addresses are this machine's own. */
+/** Identifies the addresses of this machine. */
 import { lookup } from "node:dns/promises";
 import { networkInterfaces } from "node:os";
 import { BlockList, isIPv6 } from "node:net";
 
-/** Those of `endpoints`, as `host:port`, that lead to this machine: by a loopback address, or one of its network interfaces. */
+/** The `endpoints` (`host:port`) that resolve to a loopback address or to a network interface of this machine. */
 export async function endpointsHere(endpoints: readonly string[]): Promise<readonly string[]> {
   const own = new BlockList();
   own.addSubnet("127.0.0.0", 8, "ipv4");
@@ -13,7 +13,7 @@ export async function endpointsHere(endpoints: readonly string[]): Promise<reado
   const areHere = await Promise.all(
     endpoints.map(async (endpoint) => {
       const host = endpoint.slice(0, endpoint.lastIndexOf(":")).replace(/^\[(.*)\]$/, "$1");
-      const addresses = await lookup(host, { all: true }).catch(() => []); // an unknown name is not ours
+      const addresses = await lookup(host, { all: true }).catch(() => []); // a name that does not resolve is not local
       return addresses.some(({ address }) => own.check(address, familyOf(address)));
     }),
   );

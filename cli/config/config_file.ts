@@ -1,4 +1,4 @@
-/** Reads a configuration file: all that is wrong with it is said at once, each mistake with its line. */
+/** Reads a configuration file, and reports all its errors at once with their line numbers. */
 import { dirname, resolve } from "node:path";
 import { parse, TomlError } from "smol-toml";
 import type { Environment } from "../context.ts";
@@ -11,14 +11,14 @@ import { mistakesIn, textOf } from "./schema.ts";
 import type { Mistake } from "./schema.ts";
 import { linesOfKeys } from "./toml_lines.ts";
 
-/** A setting as the file has it: as it would be typed on the command line. */
+/** A setting from the file, in its command-line form. */
 export interface FileValue {
   readonly text: string;
   readonly line: number;
 }
 
 export interface LocatedMistake extends Mistake {
-  /** Counted from 1; null where no line is to blame. */
+  /** Counted from 1; null if the error has no line. */
   readonly line: number | null;
 }
 
@@ -27,7 +27,7 @@ export interface ConfigFile {
   readonly values: ReadonlyMap<NodeSettingName, FileValue>;
 }
 
-/** What a look at a file found: its values, or all that is wrong with it. */
+/** The result of checking a file: its values, or all its errors. */
 export type ConfigReading =
   | { readonly ok: true; readonly file: ConfigFile }
   | { readonly ok: false; readonly mistakes: readonly LocatedMistake[] };
@@ -52,7 +52,7 @@ export function readConfig(path: string): ConfigReading {
   return { ok: true, file: { path, values } };
 }
 
-/** Reads `path` for a node that is to start with it. Throws USAGE with everything that is wrong. */
+/** Reads `path` for a node start. Throws USAGE with all errors. */
 function loadConfig(path: string): ConfigFile {
   const reading = readConfig(path);
   if (reading.ok) return reading.file;
@@ -61,7 +61,7 @@ function loadConfig(path: string): ConfigFile {
   });
 }
 
-/** The file that `--config`, else PROA_CONFIG, names; null when neither does. */
+/** The file from `--config`, else from PROA_CONFIG; null if neither is set. */
 export function configFileOf({ config }: { readonly config: string | undefined }, env: Environment): ConfigFile | null {
   const path = config ?? env["PROA_CONFIG"] ?? "";
   return path === "" ? null : loadConfig(path);
@@ -72,7 +72,7 @@ export function mistakeText({ line, key, message }: LocatedMistake): string {
   return [line === null ? "" : `line ${String(line)}`, key, message].filter((part) => part !== "").join(": ");
 }
 
-/** Far above what a file with every setting and a thousand nodes has. Bytes. */
+/** Far above the size of a file with every setting and a thousand nodes. Bytes. */
 const configBytesMax = 1024 * 1024;
 
 function contentOf(path: string): string {
@@ -99,7 +99,7 @@ function parsed(
   }
 }
 
-/** The line of `key`, or of the nearest table around it. */
+/** The line of `key`, or of the nearest enclosing table. */
 function lineOf(lines: ReadonlyMap<string, number>, key: string): number | null {
   const parts = key.split(".");
   for (let length = parts.length; length > 0; length--) {

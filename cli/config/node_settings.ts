@@ -23,15 +23,15 @@ export type NodeSettingName = keyof Table;
 
 type ValueOf<S> = S extends NodeSetting<infer V> ? V : never;
 
-/** What the flags, or another source, say: undefined where they say nothing. */
+/** The settings from the flags or another source; undefined if not given. */
 export type NodeSettingValues = { readonly [K in NodeSettingName]: ValueOf<Table[K]> | undefined };
 
-/** What a node is started with: settings that are needed or have a default are there. */
+/** The resolved settings of a node. Required settings and those with a default are present. */
 export type NodeValues = { readonly [K in Exclude<NodeSettingName, Omissible>]: ValueOf<Table[K]> } & {
   readonly [K in Omissible]: ValueOf<Table[K]> | undefined;
 };
 
-/** Settings that have no default and that a node can do without. */
+/** Optional settings without a default. */
 type Omissible = "servers" | "members" | "observers" | "join";
 
 /** The flags of the table, for a command. */
@@ -41,7 +41,7 @@ export const nodeSettingFlags = Object.fromEntries(
 
 export const settingNames = Object.keys(nodeSettings) as readonly NodeSettingName[];
 
-/** A setting, whatever its type. */
+/** A setting, with its value type erased. */
 export function settingOf(name: NodeSettingName): NodeSetting<unknown> {
   return nodeSettings[name];
 }

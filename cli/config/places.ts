@@ -1,9 +1,9 @@
-/** The members of a new cluster, as flags and files name them: the server list, and which of its nodes are observers. */
+/** The members of a new cluster, from flags and files: the server list, and which of its nodes are observers. */
 import type { NodeValues } from "./node_settings.ts";
 import { ProaError } from "../../src/lib/errors.ts";
 import type { ServerAddress } from "../../src/local/server_list.ts";
 
-/** Throws USAGE where they do not fit together. */
+/** Throws USAGE if the settings are inconsistent. */
 export function placesOf({ servers = [], members, observers = [] }: NodeValues): {
   readonly servers: readonly ServerAddress[];
   readonly observers: readonly number[];

@@ -1,4 +1,4 @@
-/** Decides what a node is started with: a flag wins over a variable, a variable over the file, the file over the default. */
+/** Resolves the settings of a node. In order of precedence: flag, variable, configuration file, default. */
 import { kebabCase } from "../parser/command.ts";
 import { certKeyVariable, readVariable } from "../parser/global_options.ts";
 import type { Environment } from "../context.ts";
@@ -14,7 +14,7 @@ export interface Sources {
   readonly typed: Partial<NodeSettingValues>;
   readonly env: Environment;
   readonly file: ConfigFile | null;
-  /** Whose data a directory holds; left out where only a new one will do. */
+  /** Reads the owner of a data directory. Omitted if the directory must be new. */
   readonly ownerOf?: (data: string) => Pick<Owner, "nodeId" | "cluster"> | null;
   /** Adds the settings that an existing data directory remembers. */
   readonly inherit?: (data: string, settled: Map<NodeSettingName, Sourced>) => void;
@@ -26,7 +26,7 @@ export interface Sourced {
   readonly source: string;
 }
 
-/** Two values that are right one by one and do not fit together. */
+/** A conflict between two values that are each valid. */
 export interface Misfit {
   readonly name: NodeSettingName;
   /** "Cannot <do>: <reason>". */
@@ -34,7 +34,7 @@ export interface Misfit {
   readonly hint: string;
 }
 
-/** The value of each setting that is given or has a default. Throws USAGE for a wrong value in the environment. */
+/** The value of each setting that is given or has a default. Throws USAGE for an invalid environment variable. */
 export function sourcedSettings(sources: Sources): ReadonlyMap<NodeSettingName, Sourced> {
   const settled = new Map<NodeSettingName, Sourced>();
   for (const name of settingNames) {
@@ -45,8 +45,8 @@ export function sourcedSettings(sources: Sources): ReadonlyMap<NodeSettingName, 
 }
 
 /**
- * What a node is started with: a data directory that has one says which, and its log where the others are. Throws USAGE when
- * something is missing, wrong, or does not fit the rest.
+ * Resolves the settings. An existing data directory supplies the node's identity, and its log the other members'
+ * addresses. Throws USAGE for a missing, invalid or conflicting setting.
  */
 export function resolveNode(sources: Sources): NodeValues {
   const settled = new Map(sourcedSettings(sources));
@@ -67,16 +67,17 @@ export function resolveNode(sources: Sources): NodeValues {
     settled.set("id", { value: 1, source: "default" }).set("servers", { value: servers, source: "default" });
   }
   for (const name of settingNames) {
-    const isTold = name === "servers" && (owner !== null || settled.has("join")); // the running cluster says where its nodes are
+    // The running cluster supplies its members' addresses.
+    const isTold = name === "servers" && (owner !== null || settled.has("join"));
     if (settingOf(name).isNeeded && !settled.has(name) && !isTold) throw missing(name);
   }
-  const values = valuesOf(settled) as NodeValues; // nothing that is needed is missing
+  const values = valuesOf(settled) as NodeValues; // all required settings are present
   const misfit = misfitOf(values);
   if (misfit !== null) throw new ProaError("USAGE", misfit.message, { hint: misfit.hint });
   return values;
 }
 
-/** The first thing that does not fit in `values`; null if nothing. What is not there fits. */
+/** The first conflict in `values`, or null. Absent values never conflict. */
 export function misfitOf(values: Partial<NodeSettingValues>): Misfit | null {
   const { electionTimeout, heartbeat, transport, mtu, listen, listenService } = values;
   if (electionTimeout !== undefined && heartbeat !== undefined && electionTimeout < 3 * heartbeat) {

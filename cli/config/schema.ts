@@ -1,4 +1,4 @@
-/** The schema of a configuration file, made of the table of settings: its shape, and what is wrong with a document. */
+/** The schema of a configuration file, derived from the table of settings, and validation against it. */
 import { z } from "zod";
 import { InvalidValueError } from "../parser/command.ts";
 import { ProaError } from "../../src/lib/errors.ts";
@@ -6,7 +6,7 @@ import { nearest } from "../../src/lib/suggestion.ts";
 import { settingNames, settingOf } from "./node_settings.ts";
 import type { NodeSettingName, Shape } from "./node_settings.ts";
 
-/** One thing that is wrong. */
+/** One validation error. */
 export interface Mistake {
   /** The full key, such as `timing.heartbeat`; empty for the document itself. */
   readonly key: string;
@@ -15,7 +15,7 @@ export interface Mistake {
 
 const schema = z.strictObject(fieldsBelow(""));
 
-/** Everything that is wrong with a parsed document; empty when it may be used. */
+/** All errors of a parsed document; empty if it is valid. */
 export function mistakesIn(document: unknown): readonly Mistake[] {
   const result = schema.safeParse(document);
   return result.success ? [] : result.error.issues.flatMap(mistakesOf);
@@ -26,7 +26,9 @@ export function jsonSchema(): Record<string, unknown> {
   return { title: "proa node", ...z.toJSONSchema(schema, { io: "input" }) };
 }
 
-/** The fields of the table `prefix`, its tables included. Every field may be left out: a flag or a variable may say it. */
+/**
+ * The fields of the table `prefix`, including nested tables. All are optional, because a flag or variable may set them.
+ */
 function fieldsBelow(prefix: string): Record<string, z.ZodType> {
   const fields: Record<string, z.ZodType> = {};
   for (const name of settingNames) {
@@ -69,7 +71,7 @@ function typeOf(shape: Shape): z.ZodType<string | number | boolean | readonly st
   }
 }
 
-/** A value of the file as it would be typed on the command line. */
+/** Converts a value of the file to its command-line form. */
 export function textOf(value: unknown): string {
   return Array.isArray(value) ? value.join(";") : String(value);
 }
@@ -90,7 +92,7 @@ function isTable(key: string): boolean {
   return settingNames.some((name) => settingOf(name).key.startsWith(`${key}.`));
 }
 
-/** The known key that differs least from `key`; null if none is like it. */
+/** The known key most similar to `key`; null if none is close. */
 function similarKey(key: string): string | null {
   const keys = settingNames.map((name) => settingOf(name).key).flatMap((name) => [name, name.replace(/\..*/, "")]);
   const last = key.split(".").at(-1) ?? key;

@@ -1,9 +1,9 @@
 /**
- * Finds the lines of a TOML file on which keys stand, which its parser does not tell. For a file that the parser accepts;
- * it follows table headers, dotted keys and values of several lines, and says nothing of what stands inside a value.
+ * Finds the line of each key in a valid TOML file, which the parser does not report. Handles table headers, dotted keys
+ * and multi-line values, but does not locate keys inside a value.
  */
 
-/** The line of each key, counted from 1, by its full path: `transport.kind`. A table stands where its header does. */
+/** The line of each key, counted from 1, by its full path: `transport.kind`. A table has the line of its header. */
 export function linesOfKeys(text: string): ReadonlyMap<string, number> {
   const lines = new Map<string, number>();
   let table: readonly string[] = [];
@@ -27,7 +27,7 @@ export function linesOfKeys(text: string): ReadonlyMap<string, number> {
   return lines;
 }
 
-/** What a value that goes on on the next line is in the middle of. */
+/** The scanner's state within a multi-line value. */
 interface Open {
   readonly brackets: number;
   /** The quotes that end the string, or null. */
@@ -40,7 +40,7 @@ function isWhole({ brackets, quotes }: Open): boolean {
   return brackets === 0 && quotes === null;
 }
 
-/** Passes over one line of a value. */
+/** Skips one line of a value. */
 function openAfter(line: string, before: Open): Open {
   let { brackets, quotes } = before;
   for (let at = 0; at < line.length; at++) {
@@ -63,7 +63,7 @@ function openAfter(line: string, before: Open): Open {
   return { brackets, quotes: quotes?.length === 1 ? null : quotes };
 }
 
-/** A path also stands where the first key below it does. */
+/** A parent path gets the line of the first key below it. */
 function note(lines: Map<string, number>, path: readonly string[], line: number): void {
   path.forEach((_, at) => {
     const name = path.slice(0, at + 1).join(".");

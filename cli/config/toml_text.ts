@@ -1,19 +1,19 @@
-/** Writes settings as TOML, with comments, which the parser's own writer cannot. */
+/** Writes settings as TOML with comments, which the TOML library's writer does not support. */
 import type { TomlValue } from "./node_settings.ts";
 
 export interface TomlLine {
   /** `heartbeat`, or `timing.heartbeat` for a key of the table `timing`. */
   readonly key: string;
   readonly value: TomlValue;
-  /** Lines above it. */
+  /** Comment lines above the setting. */
   readonly comments: readonly string[];
-  /** Behind it. */
+  /** A comment at the end of the line. */
   readonly remark: string | null;
-  /** Whether it is only shown how it would be written. */
+  /** Whether the setting is commented out, as an example. */
   readonly isCommentedOut: boolean;
 }
 
-/** The document: keys without a table first, since TOML wants it so, then each table under its header. */
+/** The document: top-level keys first, as TOML requires, then each table under its header. */
 export function tomlText(lines: readonly TomlLine[]): string {
   const tables = [...new Set(lines.map(tableOf))].sort((a, b) => Number(a !== "") - Number(b !== ""));
   return tables

@@ -29,7 +29,7 @@ export async function readDocument(
     const note = "the file is not UTF-8, so it was read as ISO-8859-1, as in Java";
     return { ...(await readProperties(withLineFeeds(latin1))), note };
   }
-  const text = withLineFeeds(decoded.text).replaceAll("\n\uFEFF", "\n"); // the mark of a file that was appended
+  const text = withLineFeeds(decoded.text).replaceAll("\n\uFEFF", "\n"); // the byte-order mark of a concatenated file
   switch (form) {
     case "yaml":
       return (await import("./yaml_pairs.ts")).readYaml(text, !isPlain);

@@ -13,7 +13,7 @@ import { notUtf8 } from "../../src/lib/text_encoding.ts";
 export const envName = /^[A-Za-z_][A-Za-z0-9_.-]*$/;
 const assignment = /^\s*(?:export\s+)?(\w[\w.-]*)\s*=([ \t]*)(.*)$/s;
 
-/** The longest value with quotes around it, over all its lines. Characters. */
+/** The maximum length of a quoted value, over all its lines. Characters. */
 const valueLengthMax = 4 * 1024 * 1024;
 
 /** Whether `line` sets a variable. */
@@ -21,7 +21,7 @@ export function isAssignment(line: string): boolean {
   return assignment.test(line);
 }
 
-/** A value in quotes that goes on on the next line. */
+/** A quoted value that continues on the next line. */
 interface Open {
   readonly name: string;
   readonly line: number;
@@ -30,14 +30,14 @@ interface Open {
   text: string;
 }
 
-/** The pairs of a file whose lines come in order. Throws USAGE. */
+/** Parses the lines of a file in order. Throws USAGE. */
 export class EnvReader {
   private open: Open | null = null;
 
   /** `isGuess`: neither the file name nor --from says that the input is a `.env` file. */
   constructor(private readonly isGuess: boolean) {}
 
-  /** The pair that ends with this line; null where none does. */
+  /** The pair that ends on this line, or null. */
   push({ number, bytes }: Line): Pair | null {
     const text = utf8Text(bytes);
     if (text === null) throw badLine(number, `it ${notUtf8}`);
@@ -48,7 +48,8 @@ export class EnvReader {
     }
     if (/^\s*(?:#|$)/.test(text)) return null;
     const [, name, gap, rest = ""] = assignment.exec(text) ?? [];
-    const isComment = gap === "" ? /^#(?:\s|$)/.test(rest) : rest.startsWith("#"); // COLOR=#fff has a value, as in a shell
+    // COLOR=#fff has a value, as in a shell.
+    const isComment = gap === "" ? /^#(?:\s|$)/.test(rest) : rest.startsWith("#");
     const value = isComment ? "" : rest;
     if (name === undefined) throw badLine(number, "it is not NAME=VALUE", "a comment begins with #");
     const quote = /^["'`]/.exec(value)?.[0] ?? "";
@@ -65,7 +66,7 @@ export class EnvReader {
     return this.closed({ name, line: number, quote, text: value });
   }
 
-  /** Throws USAGE where a quote is still open. */
+  /** Throws USAGE if a quote is still open. */
   finish(): void {
     if (this.open !== null)
       throw badLine(this.open.line, this.open.quote === "" ? "the value is incomplete" : "a quote is not closed");

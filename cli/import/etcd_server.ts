@@ -1,4 +1,4 @@
-/** Reads the keys of an etcd that runs: all of them as they are at one revision, then every change after that. */
+/** Reads the keys of a running etcd: all keys at one revision, then every later change. */
 import { readFileSync } from "node:fs";
 import process from "node:process";
 import type { Pair } from "./pair.ts";
@@ -21,15 +21,15 @@ import { prefixEnd, successor } from "../../src/lib/key_order.ts";
 import { sleep } from "../../src/lib/sleep.ts";
 import type { KeyRange } from "../../src/wire/mod.ts";
 
-/** Keys in one answer: with values of a mebibyte still less than a client takes. */
+/** Keys per page. Even with 1 MiB values, a page stays below the client's message limit. */
 const pageKeys = 500;
-/** Keys count as smaller than a mebibyte each, as a rule; from so many bytes on the next page is shorter. */
+/** Values are usually much smaller than 1 MiB. After a page of this many bytes, the next page is shorter. */
 const pageBytesWanted = 8 * 1024 * 1024;
 
-/** Between two attempts to reach a server that has gone. Milliseconds. */
+/** The delay before reconnecting to the server. Milliseconds. */
 const pauseMs = 500;
 
-/** What happened to one key; a value of null: it was deleted. */
+/** A change of one key. The value is null for a delete. */
 export interface EtcdChange {
   readonly key: Uint8Array;
   readonly value: Uint8Array | null;
@@ -44,7 +44,7 @@ interface Place {
 export class EtcdSource implements Source {
   readonly form = "etcd";
   readonly titleLines = 0;
-  /** Where the keys were read. */
+  /** The revision at which the keys were read. */
   revision = 0;
 
   private constructor(
@@ -56,8 +56,8 @@ export class EtcdSource implements Source {
   ) {}
 
   /**
-   * `address`: a URL, or `host:port`. User, authority and certificate are named by the variables of etcdctl: `ETCDCTL_USER`, `ETCDCTL_CACERT`,
-   * `ETCDCTL_CERT`, `ETCDCTL_KEY`. Throws USAGE and UNREACHABLE.
+   * `address` is a URL or `host:port`. The user, CA and certificate come from etcdctl's variables: `ETCDCTL_USER`,
+   * `ETCDCTL_CACERT`, `ETCDCTL_CERT`, `ETCDCTL_KEY`. Throws USAGE and UNREACHABLE.
    */
   static async connect(address: string, prefix: Uint8Array | null): Promise<EtcdSource> {
     const start = prefix === null || prefix.length === 0 ? Uint8Array.of(0) : prefix;
@@ -65,7 +65,7 @@ export class EtcdSource implements Source {
     return new EtcdSource(await clientFor(address), address, start, end);
   }
 
-  /** All keys that it may have. */
+  /** The range of keys to import. */
   get bounds(): KeyRange {
     const { start, end } = this;
     return { start, end: end.length === 1 && end[0] === 0 ? null : end };
@@ -87,8 +87,8 @@ export class EtcdSource implements Source {
   }
 
   /**
-   * Every change after {@link revision}, those of one answer together. Ends never by itself: while the server is away it is asked again
-   * and again, and goes on after the last change that was taken. `onAway` is told each time it goes.
+   * Yields every change after {@link revision}, one batch per response, and never ends by itself. After a connection
+   * failure it calls `onAway`, reconnects until it succeeds, and resumes after the last yielded change.
    */
   async *changes(onAway: (reason: ProaError) => void): AsyncGenerator<readonly EtcdChange[], void, void> {
     for (;;) {
@@ -209,7 +209,7 @@ async function tokenFor(options: GrpcClientOptions): Promise<string | null> {
   }
 }
 
-/** Throws USAGE, and UNREACHABLE where nothing answers. */
+/** Throws USAGE, and UNREACHABLE if the server does not respond. */
 async function clientFor(address: string): Promise<GrpcClient> {
   const place = placeOf(address);
   try {

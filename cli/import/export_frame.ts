@@ -1,9 +1,9 @@
-/** The first and last line of what `proa kv export` writes: they tell an export that is cut off from a whole one. */
+/** The header and trailer lines of `proa kv export`, which reveal a truncated export. */
 import { badLine } from "./pair.ts";
 import { ProaError } from "../../src/lib/errors.ts";
 import { bytesOfJson } from "../../src/client/keys/key_text.ts";
 
-/** What the first line of an export says that it is. */
+/** The format identifier in the first line of an export. */
 export const exportFormat = { format: "proa-export", version: 1 } as const;
 
 export class ExportFrame {
@@ -11,10 +11,10 @@ export class ExportFrame {
   prefix: Uint8Array = new Uint8Array();
   private isExport = false;
   private isFirst = true;
-  /** The number of keys that the last line names; null before it. */
+  /** The key count in the trailer; null until the trailer has been read. */
   private announced: number | null = null;
 
-  /** Whether `value` belongs to the frame, and is no key. Throws USAGE where it is out of place. */
+  /** Whether `value` is the header or trailer, and not a key. Throws USAGE if it is out of place. */
   takes(value: Readonly<Record<string, unknown>>, line: number): boolean {
     const { isFirst } = this;
     this.isFirst = false;

@@ -1,4 +1,7 @@
-/** Keys and values of JSON: lines or lists of records, what etcdctl and consul write, or one object whose names are keys. */
+/**
+ * Reads keys and values from JSON: lines or lists of records, etcdctl or consul output, or one object whose names are
+ * keys.
+ */
 import { ExportFrame } from "./export_frame.ts";
 import { readTextOfJson } from "./json_text.ts";
 import type { JsonPiece } from "./json_splitter.ts";
@@ -22,7 +25,7 @@ interface KeyedObject {
 
 const nothing: KeyedObject = { names: [], pairs: [] };
 
-/** Reads pieces of JSON in their order. */
+/** Parses pieces of JSON in order. */
 export class JsonReader {
   readonly frame = new ExportFrame();
   /** The keys that were skipped because their value is null. */
@@ -32,14 +35,14 @@ export class JsonReader {
   private readonly guard = new Base64Guard();
   /** Covers JSON lines with only a key and a value. They are proa's own format, so they are never rejected. */
   private readonly lineValues = new Base64Evidence();
-  /** What the latest piece was. */
+  /** The format of the latest piece. */
   form: JsonForm;
-  /** Keys of etcdctl before the first that has a value: if none has, they were asked for without their values. */
+  /** The etcdctl keys before the first one with a value. If none has a value, they were listed without their values. */
   private withoutValue: Pair[] | null = [];
   /** The latest object whose names are keys. */
   private latest = nothing;
 
-  /** `from` null: each record tells its form by its fields. */
+  /** If `from` is null, each record's format is detected from its fields. */
   constructor(private readonly from: JsonForm | null) {
     this.form = from ?? "proa";
   }
@@ -49,7 +52,7 @@ export class JsonReader {
     return this.lineValues.isLikely;
   }
 
-  /** The pairs up to `piece`, in their order; its own may follow with the next one. Throws USAGE. */
+  /** The pairs up to `piece`, in order. The pairs of `piece` itself may be returned by the next call. Throws USAGE. */
   push(piece: JsonPiece): readonly Pair[] {
     const { latest } = this;
     const value = objectOf(piece);
@@ -95,7 +98,9 @@ export class JsonReader {
     return [pairOf(withText(value, bytes), line)];
   }
 
-  /** The pairs of the object before this one, unless both have the same names: then names are columns, and no keys. */
+  /**
+   * The pairs of the previous object, unless both objects have the same names: the names are then columns, not keys.
+   */
   private afterNext(names: readonly string[], pairs: readonly Pair[], line: number): readonly Pair[] {
     const { latest } = this;
     const isKeyed = ["key", "value"].every((field) => names.some((name) => name.toLowerCase() === field));
@@ -125,7 +130,7 @@ export class JsonReader {
     return pairs;
   }
 
-  /** The last pairs. Throws USAGE unless everything came. */
+  /** The remaining pairs. Throws USAGE if the input is incomplete. */
   finish(keys: number): readonly Pair[] {
     const [first] = this.withoutValue ?? [];
     if (first !== undefined) {
@@ -145,7 +150,7 @@ function objectOf({ bytes, line }: JsonPiece): Fields {
   return reading.value;
 }
 
-/** A parser keeps the last of two members with one name, and says nothing. */
+/** The parser would silently keep the last of two members with the same name. */
 function refuseRepeats(bytes: Uint8Array, line: number): void {
   const decoded = decodeText(bytes);
   const name = decoded.ok ? repeatedName(decoded.text) : null;
@@ -157,7 +162,7 @@ function reasonOf({ cause, reason }: Extract<JsonReading, { readonly ok: false }
   return cause === "encoding" ? `it ${notUtf8}` : reason;
 }
 
-/** What is left of an answer of etcdctl, or of `proa kv ls --json`, once its `kvs` are taken out. */
+/** Whether `value` is the output of etcdctl or `proa kv ls --json` with its `kvs` removed. */
 function isAnswer(value: Fields): boolean {
   const names = ["header", "revision", "kvs", "more", "count", "next"];
   const { header, kvs } = value;
@@ -175,8 +180,8 @@ function formOf(value: Fields, line: number): JsonForm {
 }
 
 /**
- * etcd and proa name the fields of a key alike, and only etcd has key and value in base64. proa writes the value before the
- * revisions, and always a lease; etcd writes it after them, and a lease only where there is one.
+ * etcd and proa use the same field names, but only etcd encodes key and value in base64. proa writes the value before
+ * the revisions, and always a lease; etcd writes the value after them, and a lease only if the key has one.
  */
 function stampedForm(value: Fields, line: number): JsonForm {
   const names = Object.keys(value);
@@ -191,7 +196,7 @@ function stampedForm(value: Fields, line: number): JsonForm {
   );
 }
 
-/** Consul and etcd have bytes in base64, and nothing at all for an empty value. */
+/** Consul and etcd encode bytes in base64, and omit an empty value. */
 function base64Field(value: Fields, name: string, line: number): Uint8Array {
   const text = value[name] ?? "";
   const bytes = typeof text === "string" ? base64Decode(text) : null;
@@ -208,13 +213,13 @@ function etcdPair(value: Fields, line: number): Pair {
 
 const consulFields = "key value flags lockindex createindex modifyindex session namespace partition".split(" ");
 
-/** Of `consul kv export`, and of its HTTP API, which writes names with capitals. */
+/** A record of `consul kv export`, or of Consul's HTTP API, which capitalizes the names. */
 function consulPair(entry: Fields, line: number): Pair {
   const value = Object.fromEntries(Object.entries(entry).map(([name, field]) => [name.toLowerCase(), field]));
   refuseUnknown(value, consulFields, line);
   const { key, flags } = value;
   if (typeof key !== "string") throw badLine(line, "it has no key");
-  const pair = pairOf({ key, value: "" }, line); // which refuses what is no text
+  const pair = pairOf({ key, value: "" }, line); // rejects a key that is not a string
   const command = { ...pair.command, value: base64Field(value, "value", line) };
   return { line, command, dropped: Number(flags ?? 0) === 0 ? null : "flags" };
 }
@@ -224,7 +229,7 @@ function refuseUnknown(value: Fields, known: readonly string[], line: number): v
   if (unknown !== undefined) throw badLine(line, `there is no field ${JSON.stringify(unknown)}`);
 }
 
-/** A value that is no text is stored as it stands in JSON: `{"key":"a","value":1}`. */
+/** A value that is not a string is stored as its JSON text: `{"key":"a","value":1}`. */
 function withText(value: Fields, bytes: Uint8Array): Fields {
   const { value: content } = value;
   if (content === undefined || typeof content === "string" || content === null) return value;

@@ -1,22 +1,24 @@
 /**
- * Cuts JSON into the values that are to be imported, as they arrive: values one after another, however they are laid out on
- * lines, the elements of a list, and those of the list `kvs` in an object, which is how etcdctl answers. Never holds more
- * than one value.
+ * Splits streaming JSON into the values to import: consecutive top-level values in any line layout, the elements of a
+ * list, or the elements of an object's `kvs` list, as in etcdctl's output. Buffers at most one value.
  */
 import { ProaError } from "../../src/lib/errors.ts";
 
-/** The longest single value: an object with many keys, for a record is smaller. Bytes. */
+/** The maximum size of one value. It applies to objects with many keys, since records are smaller. Bytes. */
 const valueBytesMax = 32 * 1024 * 1024;
 
 export interface JsonPiece {
   /** The line on which it begins, from 1. */
   readonly line: number;
   readonly bytes: Uint8Array;
-  /** Whether it stood by itself, or in a list. An object whose `kvs` were handed out comes after them, with an empty list. */
+  /**
+   * Whether the value was at the top level or in a list. An object follows the elements of its `kvs`, with that list
+   * empty.
+   */
   readonly place: "alone" | "element" | "kvs";
 }
 
-/** One more than `kvs` has, so that a longer name is another one. Characters. */
+/** One more than the length of `kvs`, so that longer names do not match. Characters. */
 const nameLength = 4;
 
 const places = ["alone", "element", "kvs"] as const;
@@ -25,20 +27,20 @@ export class JsonSplitter {
   private line = 1;
   /** How many lists and objects are open. */
   private depth = 0;
-  /** The depth at which values are cut out: 0, 1 in a list, 2 in `kvs`. */
+  /** The depth at which values are extracted: 0, 1 in a list, 2 in `kvs`. */
   private level: 0 | 1 | 2 = 0;
   private inside: "string" | "escape" | "word" | null = null;
-  /** The beginning of the latest string in an object that stands alone: perhaps the name of the member that follows. */
+  /** The start of the latest string in a top-level object, which may be the name of the next member. */
   private name = "";
   private begun: Uint8Array[] = [];
   private begunBytes = 0;
   private begunLine = 0;
-  /** Where the value begins in the present chunk; null between values. */
+  /** Where the value begins in the current chunk; null between values. */
   private start: number | null = null;
-  /** The object around `kvs`, up to its list. */
+  /** The object that contains `kvs`, up to the start of that list. */
   private around: { readonly bytes: Uint8Array; readonly line: number } | null = null;
 
-  /** `findsKvs` false: a member `kvs` is like any other. */
+  /** If `findsKvs` is false, a member named `kvs` gets no special treatment. */
   constructor(private readonly findsKvs: boolean) {}
 
   /** The values that end in `chunk`. Throws USAGE and TOO_LARGE. */
@@ -59,7 +61,7 @@ export class JsonSplitter {
     });
   }
 
-  /** What the end of the file ends. Throws USAGE where it is cut off. */
+  /** The value that is terminated by the end of the file. Throws USAGE if the file is truncated. */
   finish(): readonly JsonPiece[] {
     const pieces: JsonPiece[] = [];
     if (this.inside === "word") this.end(new Uint8Array(), 0, pieces);
@@ -87,7 +89,7 @@ export class JsonSplitter {
     else if (this.depth === this.level && !endsWord(byte) && !isMark(byte)) this.begin(at, "word");
   }
 
-  /** Passes over what says nothing in a string, which is most of a file: the last byte at the latest is looked at. */
+  /** Skips the ordinary bytes of a string, which make up most of a file. Never skips the last byte of the chunk. */
   private stringEnd(chunk: Uint8Array, from: number): number {
     if (this.depth === 1 && this.name.length < nameLength) return from;
     let at = from;
@@ -146,7 +148,7 @@ export class JsonSplitter {
     pieces.push({ line: this.begunLine, bytes, place: places[this.level] });
   }
 
-  /** What was begun, up to `end` in the present chunk. */
+  /** The bytes of the current value, up to `end` in the current chunk. */
   private take(chunk: Uint8Array, end: number): Uint8Array {
     const rest = chunk.subarray(this.start ?? end, end);
     const bytes = this.begun.length === 0 ? rest : Buffer.concat([...this.begun, rest]);
@@ -157,14 +159,14 @@ export class JsonSplitter {
   }
 }
 
-/** Blanks, commas, brackets and quotes. */
+/** Whitespace, commas, brackets and quotes. */
 function endsWord(byte: number): boolean {
   return (
     byte <= 0x20 || byte === 0x2c || byte === 0x5b || byte === 0x5d || byte === 0x7b || byte === 0x7d || byte === 0x22
   );
 }
 
-/** Part of a byte-order mark, which stands between two files that were joined. */
+/** Part of a byte-order mark, which can occur between concatenated files. */
 function isMark(byte: number): boolean {
   return byte === 0xef || byte === 0xbb || byte === 0xbf;
 }

@@ -1,8 +1,11 @@
-/** Members of a JSON object as texts: strings as they are, and anything else as the JSON that it is, with numbers to the last digit. */
+/**
+ * Converts the members of a JSON object to text: strings unchanged, anything else as JSON, with numbers at full
+ * precision.
+ */
 import { decodeText } from "../../src/lib/text_encoding.ts";
 import { Literal, valueText } from "./tree.ts";
 
-/** The members of the object that `bytes` are, which has been parsed before. Null stays null. */
+/** The members of the object in `bytes`, which has already been validated. Null stays null. */
 export function readTextOfJson(bytes: Uint8Array): Readonly<Record<string, string | null>> {
   const decoded = decodeText(bytes);
   const value = parseKeepingDigits(decoded.ok ? decoded.text : "{}");

@@ -1,10 +1,15 @@
-/** Keys and values in the JSON of tools that wrap them: a ConfigMap or Secret of kubectl, and an answer of etcdctl 2. */
+/**
+ * Extracts keys and values from the JSON of other tools: a ConfigMap or Secret of kubectl, or the output of etcdctl 2.
+ */
 import { badLine } from "./pair.ts";
 import { isRecord } from "../../src/lib/json.ts";
 
 type Fields = Readonly<Record<string, unknown>>;
 
-/** The records, with the fields of `kv batch`, that `value` wraps; null where it is of none of these tools. Throws USAGE. */
+/**
+ * The records in `value`, with the fields of `kv batch`; null if it is not the output of one of these tools. Throws
+ * USAGE.
+ */
 export function wrappedRecords(value: Fields, line: number): readonly Fields[] | null {
   if (typeof value["apiVersion"] === "string" && typeof value["kind"] === "string") return ofKubernetes(value, line);
   const { action, node } = value;
@@ -43,7 +48,7 @@ function membersOf(members: unknown, field: "value" | "value_b64"): readonly Fie
   return isRecord(members) ? Object.entries(members).map(([key, value]) => ({ key, [field]: value })) : [];
 }
 
-/** The keys below a directory of etcd 2, with the seconds that are left to them. */
+/** The keys below a directory of etcd 2, with their remaining TTL in seconds. */
 function leavesOf(node: Fields): readonly Fields[] {
   const { key, value, ttl, nodes, dir } = node;
   if (dir === true || Array.isArray(nodes)) return Array.isArray(nodes) ? nodes.filter(isRecord).flatMap(leavesOf) : [];

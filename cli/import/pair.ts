@@ -1,4 +1,4 @@
-/** One key that is to be imported, as every form of file ends up: a put of `kv batch`, and where it was found. */
+/** One key to import, the common result of all formats: a put of `kv batch`, and its position in the input. */
 import { putCommandOf } from "../../src/client/keys/batch_operations.ts";
 import { ProaError } from "../../src/lib/errors.ts";
 import type { PutCommand } from "../../src/wire/mod.ts";
@@ -7,24 +7,24 @@ export interface Pair {
   /** The line on which it begins, from 1; 0 if the format has no line for it. */
   readonly line: number;
   readonly command: PutCommand;
-  /** What the file says of the key and a store of another cluster cannot take over. */
+  /** An attribute of the key in the file that cannot be carried over to another cluster. */
   readonly dropped: "lease" | "flags" | null;
 }
 
 type Fields = Readonly<Record<string, unknown>>;
 
 const known = ["key", "value", "key_b64", "value_b64", "ttl", "if_absent", "if_rev", "lease"];
-/** What an export and `kv get --json` say of a key beside it: the store of this cluster counts anew. */
+/** Revision fields of an export and of `kv get --json`. They are ignored, because this cluster assigns its own. */
 const stamps = ["create_revision", "mod_revision", "version", "revision"];
 
-/** The fields that a record may have, for help and refusals. */
+/** The fields that a record may have, for help and error messages. */
 export const knownFields = known.join(", ");
 
 export function isKnownField(name: string): boolean {
   return known.includes(name) || stamps.includes(name);
 }
 
-/** The pair that a record with the fields of `kv batch` means. Throws USAGE. */
+/** Converts a record with the fields of `kv batch` to a pair. Throws USAGE. */
 export function pairOf(fields: Fields, line: number): Pair {
   const { op = "put", lease, ...put } = fields;
   if (op !== "put")

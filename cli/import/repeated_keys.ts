@@ -1,10 +1,10 @@
-/** Keys that a file has more than once: their order is kept, and the user is told. */
+/** Handles keys that occur more than once in a file: preserves their order, and reports them. */
 import type { Pair } from "./pair.ts";
 
 /** How many keys are remembered for the note; the order is kept for all. */
 const keysMax = 250_000;
 
-/** `pairs` in parts without a repeated key, because what is sent together may be applied in another order after a retry. */
+/** Splits `pairs` into parts without a repeated key, because requests sent together may be reordered by a retry. */
 export function partsWithoutRepeats(pairs: readonly Pair[]): readonly (readonly Pair[])[] {
   const parts: Pair[][] = [[]];
   const keys = new Set<string>();
@@ -36,7 +36,7 @@ export class RepeatedKeys {
     }
   }
 
-  /** What the user should know; null where each key was there once. */
+  /** The note for the user; null if no key was repeated. */
   get note(): string | null {
     if (this.count === 0) return null;
     const more = this.count === 1 ? "" : `, and ${String(this.count - 1)} more keys are repeated`;

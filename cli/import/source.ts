@@ -19,16 +19,16 @@ import { readDocument, type DocumentForm } from "./documents.ts";
 export type Form = JsonForm | DocumentForm | "csv" | "tsv" | "env" | "directory";
 type Chunks = AsyncGenerator<Uint8Array, void, void>;
 
-/** How much is looked at to tell the form of a file. Bytes. */
+/** How much input is examined to detect the format. Bytes. */
 const headBytes = 64 * 1024;
 
-/** A file whose form is known. */
+/** An input whose format is known. */
 export interface Source {
-  /** What it is, as far as it has been read. */
+  /** The format, judging by the input read so far. */
   readonly form: Form;
   /** Lines above the header of a table, which hold no keys. */
   readonly titleLines: number;
-  /** What the user should know about the input. Complete once all pairs have been read. */
+  /** Notes for the user about the input. Complete once all pairs have been read. */
   readonly notes?: readonly string[];
   /** The prefix that a proa export was limited to. Known once the first pairs have been read. */
   readonly exportPrefix?: Uint8Array;
@@ -177,7 +177,7 @@ function isJsonForm(form: Form): form is JsonForm {
   return form === "proa" || form === "etcd" || form === "consul" || form === "json";
 }
 
-/** What to do instead about texts that are known by their first line. */
+/** Hints for unsupported inputs that can be recognized by their first line. */
 const remedies: readonly (readonly [RegExp, string])[] = [
   [/^(?:put|get|del)[ \t]/, "proa kv batch runs such lines"],
   [/^"ClusterID" *:/, 'import the output of etcdctl get --prefix "" -w json'],
@@ -212,7 +212,7 @@ function unknownForm(first: string): ProaError {
   );
 }
 
-/** What comes first of `chunks`, enough to tell the form, and all of them. */
+/** Returns enough of the start of `chunks` to detect the format, and the complete input. */
 async function withHead(chunks: Chunks): Promise<{ readonly head: Uint8Array; readonly all: Chunks }> {
   let head: Uint8Array = new Uint8Array();
   while (head.length < headBytes && !/^\s*(?:\[\s*)?\{/.test(new TextDecoder().decode(head.subarray(0, 64)))) {

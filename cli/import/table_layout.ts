@@ -1,10 +1,10 @@
-/** Finds the header of a table and what separates its fields, as spreadsheets of any country save them. */
+/** Finds the header and the field separator of a table, as saved by spreadsheets in any locale. */
 
 export interface TableLayout {
   readonly separator: Separator;
-  /** Names of the columns, in small letters; empty for a column without one. */
+  /** The column names in lower case; empty for an unnamed column. */
   readonly columns: readonly string[];
-  /** The line of the header, from 1: titles may stand above it. */
+  /** The line of the header, from 1. Titles may precede it. */
   readonly headerLine: number;
   /** Where the header begins. Characters. */
   readonly start: number;
@@ -14,7 +14,7 @@ export type Separator = "," | ";" | "\t" | "|";
 
 const separators: readonly Separator[] = [",", ";", "\t", "|"];
 
-/** How many lines may stand above a header. */
+/** The maximum number of lines above a header. */
 const titleLinesMax = 20;
 
 /** The columns that --key-column and --value-column name. */
@@ -80,7 +80,7 @@ function withRoles(columns: readonly string[], { keyColumn, valueColumn }: Colum
   });
 }
 
-/** `KEY `, `"Key"` and `if absent` are the names that they look like. */
+/** Normalizes column names such as `KEY `, `"Key"` and `if absent`. */
 export function nameOf(cell: string): string {
   return unquoted(cell).toLowerCase().replace(/[ -]/g, "_");
 }

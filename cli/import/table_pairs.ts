@@ -1,4 +1,4 @@
-/** Keys and values of a table, CSV or TSV, row by row: a cell is text, whatever it looks like. */
+/** Reads keys and values from a CSV or TSV table, row by row. Every cell is treated as text. */
 import { pipeline, Readable } from "node:stream";
 import { CsvError, parse } from "csv-parse";
 import { badLine, isKnownField, knownFields, pairOf } from "./pair.ts";
@@ -6,9 +6,9 @@ import type { Pair } from "./pair.ts";
 import { nameOf } from "./table_layout.ts";
 import type { TableLayout } from "./table_layout.ts";
 
-/** The longest row: a value of a mebibyte, each character of it a doubled quote, and a key. Bytes. */
+/** The maximum size of a row: a key and a 1 MiB value that consists of doubled quotes. Bytes. */
 const rowBytesMax = 4 * 1024 * 1024;
-/** How many rows are handed on at a time. */
+/** The number of rows in a batch. */
 const rowsMax = 500;
 
 interface Row {
@@ -17,7 +17,9 @@ interface Row {
   readonly info: { readonly lines: number };
 }
 
-/** The pairs of the table whose header `text` begins with; `isNamed`: its form was named, not recognised. Throws USAGE. */
+/**
+ * The pairs of a table; `text` begins with its header. `isNamed`: the format was specified, not detected. Throws USAGE.
+ */
 export async function* pairsOfTable(
   text: AsyncIterable<string>,
   { separator, columns, headerLine }: TableLayout,
@@ -61,11 +63,11 @@ export async function* pairsOfTable(
   yield pairs;
 }
 
-/** What stands in front of a sum below a table. Keys of programs are seldom in capitals. */
+/** The label of a totals row below a table. Real keys are seldom capitalized. */
 const total = /^(?:(?:Grand |Sub-?)?[Tt]otals?|TOTAL|Sum|Summe|Gesamt(?:summe)?|Somme|Suma|Totale|Totaal)\s*:?$/;
 const totalHint = "remove the row, or import it as a key with --from csv or --from tsv";
 
-/** Whether a row is the line under the header that psql, mysql and Markdown draw, or what psql counts at the end. */
+/** Whether a row is the rule that psql, mysql and Markdown draw under the header, or psql's final row count. */
 function isRule(record: readonly string[]): boolean {
   if (record.length === 1 && /^\(\d+ rows?\)$/.test(record[0] ?? "")) return true;
   return record.some((cell) => cell !== "") && record.every((cell) => /^(?:\+?:?-{2,}[-+]*:?)?$/.test(cell));
@@ -114,13 +116,16 @@ function pairOfRow(record: readonly string[], columns: readonly string[], line: 
   return pairOf(fields, line);
 }
 
-/** Whether an empty cell says something: an empty value, or an empty key, which is refused, unless base64 has it. */
+/**
+ * Whether an empty cell counts: as an empty value, or as an empty key, which is rejected. It does not if the base64
+ * column is filled.
+ */
 function isContent(column: string, record: readonly string[], columns: readonly string[]): boolean {
   const encoded = record[columns.indexOf(`${column}_b64`)] ?? "";
   return (column === "key" || column === "value") && encoded === "";
 }
 
-/** What JSON would have: tables know only text. */
+/** Converts a cell to the type that its field has in JSON. */
 function typed(column: string, cell: string): unknown {
   if (column === "if_absent") return /^(?:true|yes|1)$/i.test(cell) || (/^(?:false|no|0)$/i.test(cell) ? false : cell);
   return ["if_rev", "lease"].includes(column) && /^\d{1,16}$/.test(cell) ? Number(cell) : cell;

@@ -1,6 +1,6 @@
 /** Quotes that a word processor or a chat has put in place of plain ones. */
 
-/** What is wrong with a text that begins with one; null for any other. */
+/** The error for a text that begins with a curly quote; null for any other text. */
 export function curlyQuoteProblem(text: string): string | null {
   const [quote] = /^[“”„‘’]/.exec(text) ?? [];
   if (quote === undefined) return null;

@@ -1,7 +1,7 @@
-/** A field of a line of text, with `\xNN`, `\t`, `\n`, `\r` and `\\` for bytes that it cannot hold, as its bytes. */
+/** Decodes a field of a text line into bytes, with the escapes `\xNN`, `\t`, `\n`, `\r` and `\\`. */
 import { unescapeText } from "../output/escape.ts";
 
-/** Why a field cannot be read; a sentence without its beginning. */
+/** An invalid field. The message is the end of a sentence. */
 export class FieldError extends Error {}
 
 /** `C:\temp\new` and `\\server\new`: a path whose backslashes would be taken for escapes. */

@@ -1,4 +1,4 @@
-/** The bytes of a file that a command line names, up to a limit. */
+/** Reads a file named on the command line, up to a size limit. */
 import { closeSync, openSync } from "node:fs";
 import { readFully } from "../process/descriptors.ts";
 import { errorCode } from "../../src/lib/system_errors.ts";
@@ -11,7 +11,7 @@ export interface FileRequest {
   readonly hint?: string;
 }
 
-/** Null where there are more than `bytesMax`. Throws USAGE for a file that cannot be read. */
+/** Null if the file is larger than `bytesMax`. Throws USAGE for a file that cannot be read. */
 export function fileBytes(path: string, { what, bytesMax, hint }: FileRequest): Uint8Array<ArrayBuffer> | null {
   let descriptor: number | null = null;
   try {
@@ -29,7 +29,7 @@ export function fileBytes(path: string, { what, bytesMax, hint }: FileRequest): 
   }
 }
 
-/** Why a file cannot be read, by the code of the system's error. */
+/** Why a file cannot be read, by system error code. */
 export function unreadable(code: string): string {
   const reasons: Readonly<Record<string, string>> = {
     ENOENT: "there is no such file",

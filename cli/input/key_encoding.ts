@@ -1,4 +1,4 @@
-/** How keys are typed: as text, or encoded where they are bytes that no command line can hold. */
+/** How keys are typed: as text, or encoded if they contain bytes that a command line cannot hold. */
 import { optionOr } from "../parser/command.ts";
 import { choice } from "../parser/values.ts";
 import { typedText } from "./typed_text.ts";
@@ -8,7 +8,7 @@ import { boundProblem, keyProblem, refuse } from "../../src/wire/limits.ts";
 
 export type KeyEncoding = "text" | "percent" | "hex" | "base64";
 
-/** For every verb that takes keys. */
+/** Shared by all subcommands that take keys. */
 export const keyEncoding = optionOr(
   "encoding",
   choice("text", "percent", "hex", "base64"),
@@ -16,7 +16,7 @@ export const keyEncoding = optionOr(
   "how keys are typed: text (UTF-8), percent (%00 for bytes), hex or base64",
 );
 
-/** The key that was typed. Throws USAGE, and INVALID_REQUEST or TOO_LARGE for a key that no node would take. */
+/** Decodes a typed key. Throws USAGE, and INVALID_REQUEST or TOO_LARGE for a key that a node would reject. */
 export function typedKey(typed: {
   readonly text: string;
   readonly encoding: KeyEncoding;
@@ -27,7 +27,7 @@ export function typedKey(typed: {
   return key;
 }
 
-/** A prefix, or an end of a range, that was typed; it may be empty. */
+/** Decodes a typed prefix or range bound, which may be empty. */
 export function typedBound(typed: {
   readonly text: string;
   readonly encoding: KeyEncoding;

@@ -2,14 +2,14 @@
 import { readTextChunks } from "./text_chunks.ts";
 import { ProaError } from "../../src/lib/errors.ts";
 
-/** The longest line: a value of a mebibyte, each byte of it as `\u00NN` in JSON, and a key. Bytes. */
+/** The maximum size of a line: a key and a 1 MiB value with each byte escaped as `\u00NN` in JSON. Bytes. */
 const lineBytesMax = 8 * 1024 * 1024;
 
 const lineFeed = 0x0a;
 const carriageReturn = 0x0d;
 const mark = [0xef, 0xbb, 0xbf];
 
-/** One line without its end, and which one it is, from 1. */
+/** A line without its terminator, and its number, from 1. */
 export interface Line {
   readonly number: number;
   /** UTF-8 where the file holds text, without a byte-order mark. */
@@ -17,14 +17,14 @@ export interface Line {
 }
 
 /**
- * The lines of `path` (`-` is stdin), all that has arrived by now at a time. A line ends with LF or CRLF; with CR where the
- * first lines end so. Throws USAGE for a file that cannot be read.
+ * Yields the lines of `path` (`-` is stdin) in batches as they arrive. A line ends with LF or CRLF, or with CR if the
+ * first lines do. Throws USAGE for a file that cannot be read.
  */
 export function readLines(path: string): AsyncGenerator<readonly Line[], void, void> {
   return linesIn(readTextChunks(path));
 }
 
-/** The lines of what arrives in `chunks`, in UTF-8. */
+/** Splits `chunks`, which are UTF-8, into lines. */
 export async function* linesIn(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<readonly Line[], void, void> {
   const cutter = new LineCutter();
   for await (const chunk of chunks) {
@@ -65,7 +65,7 @@ class LineCutter {
     return this.lineEnd === null ? -1 : bytes.indexOf(this.lineEnd);
   }
 
-  /** What follows the last line end. */
+  /** The text after the last line terminator. */
   finish(): readonly Line[] {
     return this.begun.length === 0 ? [] : [this.lineOf(new Uint8Array())];
   }
@@ -82,7 +82,8 @@ class LineCutter {
         },
       );
     }
-    if (mark.every((byte, at) => bytes[at] === byte)) bytes = bytes.subarray(mark.length); // of a file that was appended
+    // The byte-order mark of a concatenated file.
+    if (mark.every((byte, at) => bytes[at] === byte)) bytes = bytes.subarray(mark.length);
     return { number: ++this.number, bytes };
   }
 
@@ -94,7 +95,7 @@ class LineCutter {
   }
 }
 
-/** LF where there is one: a CR may belong to a value. A CR at the very end may be the first half of CRLF. */
+/** Prefers LF, because a CR may be part of a value. A CR at the very end may be the first half of CRLF. */
 function lineEndOf(bytes: Uint8Array): number | null {
   if (bytes.includes(lineFeed)) return lineFeed;
   return bytes.subarray(0, -1).includes(carriageReturn) ? carriageReturn : null;

@@ -1,23 +1,23 @@
-/** Takes the words off a line one after another: between blanks, in quotes where they hold blanks, or exactly between tabs. */
+/** Splits a line into words: at whitespace, with quotes around words that contain it, or exactly at tabs. */
 import { curlyQuoteProblem } from "./curly_quotes.ts";
 import { FieldError } from "./escaped_field.ts";
 
-/** Words come as they are escaped for {@link escapedField}. Every function throws {@link FieldError}. */
+/** Words are returned escaped, as input for {@link escapedField}. Every function throws {@link FieldError}. */
 export interface LineWords {
   /** The next word; empty at the end of the line. */
   next(): string;
-  /** All that is left, as one value. */
+  /** The rest of the line, as one value. */
   last(): string;
   readonly isAtEnd: boolean;
 }
 
-/** A line with tabs after its first two words has fields between tabs; in any other, blanks and tabs separate words. */
+/** A line with tabs after its first two words is tab-separated. In other lines, spaces and tabs both separate words. */
 export function lineWords(line: string): LineWords {
   const text = line.trimStart();
   return /^[^\s"']+\t[^\s"']+(?:\t|$)/.test(text) ? new TabbedFields(text) : new BlankedWords(text.trimEnd());
 }
 
-/** Nothing is taken away from a field. Spreadsheets add empty ones at the end. */
+/** Fields are not trimmed. Spreadsheets append empty fields. */
 class TabbedFields implements LineWords {
   private readonly fields: string[];
 

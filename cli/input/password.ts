@@ -1,4 +1,7 @@
-/** Reads passwords: from a terminal without showing them, else the first line of stdin. They never stand on a command line. */
+/**
+ * Reads passwords from a terminal without echo, or else from the first line of stdin, which keeps them off the command
+ * line.
+ */
 import { readFully } from "../process/descriptors.ts";
 import { exitOfSignal } from "../process/stop_signals.ts";
 import { err } from "../output/output.ts";
@@ -6,12 +9,12 @@ import { ProaError } from "../../src/lib/errors.ts";
 import { decodeText } from "../../src/lib/text_encoding.ts";
 
 const stdin = 0;
-/** More than any password has, in bytes. */
+/** The maximum length of the input, in bytes. */
 const lineBytesMax = 64 * 1024;
 
 const [interrupt, endOfInput, erase, eraseOther, eraseLine] = ["\u0003", "\u0004", "\u007f", "\b", "\u0015"];
 
-/** Asks on the terminal. Without one throws USAGE, which names the variable that holds the password instead. */
+/** Prompts on the terminal. Without a terminal, throws USAGE naming the variable to use instead. */
 export async function askPassword(question: string, variable: string): Promise<string> {
   if (process.stdin.isTTY) return typed(question);
   throw new ProaError("USAGE", "Cannot ask for the password: stdin is not a terminal", {
@@ -19,7 +22,7 @@ export async function askPassword(question: string, variable: string): Promise<s
   });
 }
 
-/** A new password: asked for twice on a terminal, else the first line of stdin. */
+/** Reads a new password: twice from a terminal, or else from the first line of stdin. */
 export async function newPassword(name: string): Promise<string> {
   if (!process.stdin.isTTY) return lineOfStdin();
   const password = await typed(`new password of ${name}: `);

@@ -2,8 +2,8 @@
 import { ProaError } from "../../src/lib/errors.ts";
 
 /**
- * The words of `line`. Between single quotes everything stands for itself; between double quotes and outside of quotes a
- * backslash makes the next character stand for itself. Throws USAGE when a quote is not closed.
+ * The words of `line`. Text in single quotes is literal. In double quotes and outside of quotes, a backslash escapes
+ * the next character. Throws USAGE for an unclosed quote.
  */
 export function splitWords(line: string): readonly string[] {
   const words: string[] = [];

@@ -1,18 +1,18 @@
-/** A text that arrives, from a file or from stdin, as UTF-8 without a byte-order mark: however large, in bounded memory. */
+/** Streams text from a file or stdin as UTF-8 without a byte-order mark, in bounded memory. */
 import { createReadStream } from "node:fs";
 import { errorCode } from "../../src/lib/system_errors.ts";
 import { unreadable } from "./file_bytes.ts";
 import { ProaError } from "../../src/lib/errors.ts";
 import { lineOfDamage, notUtf8, otherFormOf, textFormOf } from "../../src/lib/text_encoding.ts";
 
-/** How much is read at a time: what makes a few frames. Bytes. */
+/** The size of one read, enough for a few frames. Bytes. */
 const chunkBytes = 256 * 1024;
-/** The longest byte-order mark, and what tells UTF-16 without one. Bytes. */
+/** Enough for the longest byte-order mark, and to detect UTF-16 without one. Bytes. */
 const tellingBytes = 4;
 
 /**
- * What has arrived of `path` (`-` is stdin) by now, piece by piece. UTF-16 is turned into UTF-8; bytes that are no UTF-8 are
- * handed on, for the reader knows their line. Throws USAGE for a file that cannot be read or is no text.
+ * Yields the contents of `path` (`-` is stdin) as they arrive. UTF-16 is converted to UTF-8. Invalid UTF-8 is passed
+ * on, because the caller can report its line. Throws USAGE for a file that cannot be read or is not text.
  */
 export async function* readTextChunks(path: string): AsyncGenerator<Uint8Array, void, void> {
   const name = path === "-" ? "stdin" : path;
@@ -68,8 +68,7 @@ function decoderOf(head: Uint8Array, name: string): Decode {
 }
 
 /**
- * The text of `chunks`, which are UTF-8, without its first `skipped` characters. Throws USAGE with the line where they are no
- * UTF-8.
+ * Decodes `chunks` as UTF-8, and omits the first `skipped` characters. Throws USAGE with the line of any invalid UTF-8.
  */
 export async function* textIn(chunks: AsyncIterable<Uint8Array>, skipped = 0): AsyncGenerator<string, void, void> {
   const decoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });

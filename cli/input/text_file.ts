@@ -1,4 +1,4 @@
-/** Text that a command reads whole: from a file, or from stdin. */
+/** Reads a whole text from a file or from stdin. */
 import { fileBytes } from "./file_bytes.ts";
 import { readFully } from "../process/descriptors.ts";
 import { ProaError } from "../../src/lib/errors.ts";
@@ -7,8 +7,8 @@ import { decodeText, withLineFeeds } from "../../src/lib/text_encoding.ts";
 const stdin = 0;
 
 /**
- * The text of the file `path`, or of stdin for `-`, with LF at the end of each line. Reads at most `bytesMax`, and throws
- * TOO_LARGE where there are more; USAGE for what cannot be read or is no text.
+ * The text of the file `path`, or of stdin for `-`, with LF line endings. Throws TOO_LARGE if it exceeds `bytesMax`,
+ * without reading further, and USAGE if it cannot be read or is not text.
  */
 export function readText(
   path: string,
@@ -17,6 +17,7 @@ export function readText(
   const bytes = path === "-" ? readFully(stdin, bytesMax) : fileBytes(path, { what, bytesMax });
   if (bytes === null) throw new ProaError("TOO_LARGE", `Cannot read ${what}: it has more than ${bytesMax} bytes`);
   const decoded = decodeText(bytes);
-  if (decoded.ok) return withLineFeeds(decoded.text).replaceAll("\n\uFEFF", "\n"); // of a file that was appended
+  // The byte-order mark of a concatenated file.
+  if (decoded.ok) return withLineFeeds(decoded.text).replaceAll("\n\uFEFF", "\n");
   throw new ProaError("USAGE", `Cannot read ${what}: ${decoded.reason}`);
 }

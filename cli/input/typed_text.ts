@@ -1,11 +1,11 @@
-/** Text as it was typed, as bytes: what the runtime could not read as UTF-8 is refused, because it is gone. */
+/** Converts arguments to bytes. Invalid UTF-8 is rejected, because the runtime has discarded the original bytes. */
 import { ProaError } from "../../src/lib/errors.ts";
 
 const utf8 = new TextEncoder();
 
 /**
- * The bytes of an argument. The runtimes decode arguments before we see them and put U+FFFD in place of bytes that are not
- * UTF-8, so that two different arguments become one: such a text is refused with USAGE, and `hint` says how else to pass it.
+ * The bytes of an argument. The runtimes replace invalid UTF-8 in arguments with U+FFFD, so different arguments can
+ * become equal. Such text is rejected with USAGE, and `hint` gives another way to pass it.
  */
 export function typedText(
   text: string,

@@ -1,4 +1,4 @@
-/** A value as it is typed: itself, or `-` for stdin, or `@file`. */
+/** A value on the command line: literal text, `-` for stdin, or `@file`. */
 import { fileBytes } from "./file_bytes.ts";
 import { readFully } from "../process/descriptors.ts";
 import { typedText } from "./typed_text.ts";

@@ -1,9 +1,9 @@
-/** Questions to the person at the terminal that only a yes lets pass. */
+/** Confirmation prompts at the terminal. */
 import { isatty } from "node:tty";
 import type { Output } from "../output/output.ts";
 import { err } from "../output/output.ts";
 
-/** Whether somebody can be asked, and is not a program. */
+/** Whether the command is interactive. */
 export function canAsk(output: Pick<Output, "mode">): boolean {
   return output.mode === "table" && isatty(0) && isatty(2);
 }
@@ -16,7 +16,7 @@ export async function isYes(question: string): Promise<boolean> {
   return /^\s*y(?:es)?\s*$/i.test(answer);
 }
 
-/** What a terminal hands over; "" at its end. Does not block, so that Ctrl-C ends the command. */
+/** Reads the terminal's input; "" at end of file. Does not block, so that Ctrl-C ends the command. */
 function typedLine(): Promise<string> {
   return new Promise((resolve) => {
     const end = (text: string): void => {

@@ -1,4 +1,4 @@
-/** Sizes for people. */
+/** Human-readable sizes. */
 
 /** Bytes in the largest unit that leaves a number above one. */
 export function bytesText(bytes: number): string {

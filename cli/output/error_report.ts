@@ -10,8 +10,8 @@ export interface ErrorReport {
 }
 
 /**
- * The report of anything that was thrown: for people one line with what went wrong and what was tried, and one with what
- * to do. What is neither a `ProaError` nor this machine's doing is a bug: its stack is printed too.
+ * The report for any thrown value. The human-readable form has one line with the failure and what was tried, and one
+ * with a hint. Anything other than a `ProaError` or a local system error is a bug, and its stack is printed too.
  */
 export function errorReport(thrown: unknown, json: boolean): ErrorReport {
   const error = thrown instanceof ProaError ? thrown : (machineReport(thrown) ?? bugReport(thrown));
@@ -22,7 +22,7 @@ export function errorReport(thrown: unknown, json: boolean): ErrorReport {
   return { text: `proa: error: ${oneLine(error.message)}${tried}\n${hint}${stack}`, exit: error.exit };
 }
 
-/** Errors of the system for files and directories, with the reason and a remedy. */
+/** File system errors, with the reason and a hint. */
 const refusals: Readonly<Record<string, readonly [reason: string, hint: string]>> = {
   EACCES: ["permission denied", "give this user write permission, or use another path"],
   EPERM: ["operation not permitted", "check this user's permissions, or use another path"],
@@ -39,10 +39,10 @@ const refusals: Readonly<Record<string, readonly [reason: string, hint: string]>
   EIO: ["disk I/O error", "check the system log"],
 };
 
-/** Codes that are never a mistake of the program. A write that fails with one does not say on which path. */
+/** Codes that never indicate a bug. A write that fails with one of them does not report its path. */
 const exhausted = new Set(["ENOSPC", "EDQUOT", "EIO", "EMFILE", "ENFILE"]);
 
-/** The error for a file or directory that the system refuses; null for anything else. */
+/** Converts a file system error to a `ProaError`; null for any other error. */
 function machineReport(thrown: unknown): ProaError | null {
   const code = errorCode(thrown) ?? "";
   const [reason, hint] = refusals[code] ?? [];

@@ -1,7 +1,7 @@
-/** Bytes on one line for people: printable UTF-8 as it is, everything else as `\xNN`, a backslash as `\\`. */
+/** Formats bytes as one readable line: printable UTF-8 unchanged, other bytes as `\xNN`, a backslash as `\\`. */
 import { utf8Text } from "../../src/client/keys/key_text.ts";
 
-/** A line that shows `bytes` and can be turned back into them (`printf '%b'` does). */
+/** Escapes `bytes` reversibly; `printf '%b'` restores them. */
 export function escapeBytes(bytes: Uint8Array): string {
   const text = utf8Text(bytes);
   if (text === null)
@@ -11,7 +11,7 @@ export function escapeBytes(bytes: Uint8Array): string {
 
 const byteOfEscape: Readonly<Record<string, number>> = { "\\": 0x5c, t: 0x09, n: 0x0a, r: 0x0d };
 
-/** The inverse of {@link escapeBytes}, which also knows `\t`, `\n` and `\r`; null for a backslash before anything else. */
+/** The inverse of {@link escapeBytes}. Also accepts `\t`, `\n` and `\r`; null for any other escape. */
 export function unescapeText(text: string): Uint8Array<ArrayBuffer> | null {
   const pieces: Uint8Array[] = [];
   let rest = text;
@@ -28,7 +28,7 @@ export function unescapeText(text: string): Uint8Array<ArrayBuffer> | null {
 
 const utf8 = new TextEncoder();
 
-/** Control and format characters, separators of lines, and characters that no font has: a terminal would obey or hide them. */
+/** Control, format, line separator and unassigned characters, which a terminal would interpret or hide. */
 export function escapeText(text: string): string {
   return text.replace(/[\p{C}\p{Zl}\p{Zp}\\]/gu, (character) => {
     return character === "\\" ? "\\\\" : [...utf8.encode(character)].map(hex).join("");

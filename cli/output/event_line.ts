@@ -1,9 +1,9 @@
-/** An event as a line for people: `12:05:35.493  node 2  votes for node 1 in term 5`. */
+/** Formats an event as a readable line: `12:05:35.493  node 2  votes for node 1 in term 5`. */
 import type { ReceivedEvent } from "../../src/events/mod.ts";
 import { escapeText } from "./escape.ts";
 import type { Output, Style } from "./output.ts";
 
-/** What a reader looks for first. */
+/** The colours of the most important events. */
 const styles: Readonly<Record<string, Style>> = {
   elected: "green",
   "stepped-down": "yellow",
@@ -13,7 +13,7 @@ const styles: Readonly<Record<string, Style>> = {
   "election-timeout": "yellow",
 };
 
-/** `time` in milliseconds since 1970; shown in the time zone of the reader. */
+/** `time` is in milliseconds since 1970, and is shown in the local time zone. */
 export function eventLine({ json }: ReceivedEvent, time: number, output: Pick<Output, "paint">): string {
   const text = escapeText(json.text);
   const style = styles[json.kind];

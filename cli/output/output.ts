@@ -1,6 +1,6 @@
 /**
- * The only way to stdout and stderr. Writes are complete when they return, so that leaving right after never cuts a pipe;
- * `process.stdout` is not touched, because looking at it costs more than a whole `kv get`.
+ * All output to stdout and stderr goes through this file. Writes are synchronous, so an immediate exit never truncates
+ * a pipe. `process.stdout` is avoided, because initializing it costs more than a whole `kv get`.
  */
 import { fstatSync, statSync } from "node:fs";
 import { writeFully } from "../process/descriptors.ts";
@@ -35,7 +35,10 @@ export function err(text: string): void {
   writeFully(stderr, bytesOf(text));
 }
 
-/** Whether stdout is a terminal: a character device, and not the one that swallows everything. Asking `node:tty` loads half of the network code. */
+/**
+ * Whether stdout is a terminal: a character device other than /dev/null. Avoids `node:tty`, which loads much of the
+ * network code.
+ */
 export function stdoutIsTerminal(): boolean {
   const status = fstatSync(stdout);
   return status.isCharacterDevice() && status.rdev !== statSync("/dev/null", { throwIfNoEntry: false })?.rdev;
@@ -46,7 +49,7 @@ export class Output {
   readonly mode: OutputMode;
   readonly quiet: boolean;
   readonly verbose: boolean;
-  /** Whether stdout takes colours. */
+  /** Whether to use colours on stdout. */
   readonly color: boolean;
 
   constructor(settings: Pick<Output, "mode" | "quiet" | "verbose" | "color">) {
@@ -56,28 +59,28 @@ export class Output {
     this.color = settings.color;
   }
 
-  /** Prints what was asked for: `value` as JSON, or `human` (which ends its own lines). */
+  /** Prints a result: `value` as JSON, or `human`, which includes its own line endings. */
   result(value: unknown, human: () => string): void {
     out(this.mode === "table" ? human() : jsonLine(value));
   }
 
-  /** Prints that something was done; `--quiet` leaves the line for people out. */
+  /** Prints a confirmation. `--quiet` omits the human-readable line. */
   confirmation(value: unknown, human: string): void {
     if (this.mode === "table" && this.quiet) return;
     this.result(value, () => `${human}\n`);
   }
 
-  /** Tells people, on stderr, what is going on; `--quiet` and JSON leave it out. */
+  /** Prints a note on stderr, except with `--quiet` or JSON output. */
   note(text: string): void {
     if (this.mode === "table" && !this.quiet) err(`${text}\n`);
   }
 
-  /** Tells, on stderr, what only `--verbose` asks for. */
+  /** Prints on stderr with `--verbose` only. */
   trace(text: string): void {
     if (this.verbose) err(`proa: ${text}\n`);
   }
 
-  /** `text` in the colour of a terminal, or as it is. */
+  /** `text` with terminal colour codes, if colours are enabled. */
   paint(style: Style, text: string): string {
     return this.color ? `\u001b[${codeOfStyle[style]}m${text}\u001b[0m` : text;
   }
@@ -92,7 +95,7 @@ export function jsonLine(value: unknown): string {
   return `${JSON.stringify(value)}\n`;
 }
 
-/** Whether to use colours: as `--color` says, else on a terminal unless NO_COLOR is set or TERM is dumb. */
+/** Whether to use colours: as `--color` specifies, else on a terminal unless NO_COLOR is set or TERM is dumb. */
 export function wantsColor(
   when: "auto" | "always" | "never",
   env: Readonly<Record<string, string | undefined>>,

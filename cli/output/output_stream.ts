@@ -1,4 +1,7 @@
-/** What a command writes to that is no file: one of its own descriptors (`/dev/stdout`, `>(…)`), a named pipe, a device. Replaces nothing. */
+/**
+ * Output to something other than a regular file: an open descriptor (`/dev/stdout`, `>(…)`), a named pipe or a device.
+ * The target is never replaced.
+ */
 import { closeSync, constants, openSync, readlinkSync, statSync } from "node:fs";
 import { dirname, resolve } from "node:path";
 import { isatty } from "node:tty";
@@ -9,9 +12,9 @@ import { ProaError } from "../../src/lib/errors.ts";
 
 const stdout = 1;
 
-/** How often a named pipe is tried until something reads it, in milliseconds. */
+/** The interval between attempts to open a named pipe that has no reader yet, in milliseconds. */
 const readerPauseMs = 20;
-/** More links in a row than any system follows. */
+/** The maximum length of a symlink chain, which no system exceeds. */
 const linksMax = 40;
 
 export class OutputStream {
@@ -22,8 +25,8 @@ export class OutputStream {
   ) {}
 
   /**
-   * Null where `typed` names a file, a folder or nothing. Waits until `deadline`, on the clock of `performance.now()`, for
-   * the reader of a named pipe. Throws WAIT_TIMEOUT, USAGE for a terminal, and LOCAL_RESOURCE.
+   * Null if `typed` names a regular file, a directory or nothing. Waits until `deadline`, on the clock of
+   * `performance.now()`, for the reader of a named pipe. Throws WAIT_TIMEOUT, USAGE for a terminal, and LOCAL_RESOURCE.
    */
   static async open(typed: string, deadline: number): Promise<OutputStream | null> {
     const inherited = typed === "-" ? stdout : inheritedDescriptor(typed);
@@ -33,7 +36,7 @@ export class OutputStream {
     return new OutputStream(typed, await openForWriting(typed, deadline), true).checked();
   }
 
-  /** Whether what is written here goes where results go. */
+  /** Whether this stream has the same destination as stdout. */
   get isStdout(): boolean {
     return this.descriptor === stdout;
   }
@@ -62,7 +65,7 @@ export class OutputStream {
   }
 }
 
-/** The number of the open descriptor that `path` stands for, also through links; null for any other path. */
+/** The open descriptor that `path` refers to, directly or through symlinks; null for any other path. */
 function inheritedDescriptor(path: string): number | null {
   let at = resolve(path);
   for (let links = 0; links < linksMax; links++) {
@@ -73,7 +76,7 @@ function inheritedDescriptor(path: string): number | null {
     try {
       at = resolve(dirname(at), readlinkSync(at));
     } catch {
-      return null; // it is no link
+      return null; // not a symlink
     }
   }
   return null;
@@ -82,7 +85,8 @@ function inheritedDescriptor(path: string): number | null {
 async function openForWriting(path: string, deadline: number): Promise<number> {
   for (;;) {
     try {
-      return openSync(path, constants.O_WRONLY | constants.O_NONBLOCK); // else a pipe without a reader would hold up signals too
+      // A blocking open of a pipe would also delay signals.
+      return openSync(path, constants.O_WRONLY | constants.O_NONBLOCK);
     } catch (error) {
       const isUnread = errorCode(error) === "ENXIO" && statSync(path, { throwIfNoEntry: false })?.isFIFO() === true;
       if (!isUnread) throw cannotWrite(path, error);

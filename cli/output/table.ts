@@ -1,4 +1,4 @@
-/** Columns for people: aligned by display width, two spaces apart, and no blanks after the last one. */
+/** Formats tables: columns aligned by display width, two spaces apart, without trailing spaces. */
 
 export interface Column {
   readonly title: string;
@@ -12,7 +12,9 @@ export function table(columns: readonly Column[], rows: readonly (readonly strin
   return lines.map((line) => `${alignLine(columns, widths, line).trimEnd()}\n`).join("");
 }
 
-/** Number of columns of a terminal that `text` takes, colours not counted. All our texts are one column a character. */
+/**
+ * The display width of `text`, excluding colour codes. Assumes one column per character, as in all of proa's own text.
+ */
 export function displayWidth(text: string): number {
   return [...text.replace(colorSequence, "")].length;
 }

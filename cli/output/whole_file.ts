@@ -1,4 +1,4 @@
-/** A file that appears under its name whole and durable, or not at all: written under another name, and renamed in the end. */
+/** Writes a file atomically and durably: under a temporary name, and then renamed. */
 import { closeSync, existsSync, fsyncSync, openSync, realpathSync, renameSync, rmSync, statSync } from "node:fs";
 import { dirname, resolve, sep } from "node:path";
 import { writeFully } from "../process/descriptors.ts";
@@ -13,9 +13,12 @@ export class WholeFile {
     this.abort();
   };
 
-  /** Begins a file, which will replace one of the same name. Throws USAGE for what is no file, and LOCAL_RESOURCE. */
+  /**
+   * Starts a file that will replace any file of the same name. Throws USAGE if the path is not a regular file, and
+   * LOCAL_RESOURCE.
+   */
   constructor(private readonly typed: string) {
-    const path = existsSync(typed) ? realpathSync(typed) : resolve(typed); // what a link points to is replaced, not the link
+    const path = existsSync(typed) ? realpathSync(typed) : resolve(typed); // replace a symlink's target, not the link
     if (existsSync(path) && !statSync(path).isFile()) {
       throw new ProaError("USAGE", `Cannot write ${typed}: the path is not a regular file`, {
         hint: "specify a file, or - for stdout",
@@ -24,7 +27,7 @@ export class WholeFile {
     this.path = path;
     this.temporary = `${path}.${String(process.pid)}.tmp`;
     this.descriptor = this.explaining(() => openSync(this.temporary, "w", 0o600));
-    process.once("exit", this.onExit); // a signal ends the process there
+    process.once("exit", this.onExit); // signal handlers also end with an exit
   }
 
   append(bytes: Uint8Array): void {
@@ -32,7 +35,7 @@ export class WholeFile {
     if (descriptor !== null) this.explaining(() => writeFully(descriptor, bytes));
   }
 
-  /** Makes it durable, and then visible. */
+  /** Syncs the file, and then renames it into place. */
   commit(): void {
     const { descriptor } = this;
     if (descriptor === null) return;
@@ -46,7 +49,7 @@ export class WholeFile {
     process.off("exit", this.onExit);
   }
 
-  /** Removes what was written. Does nothing once it is committed. */
+  /** Removes the temporary file. Does nothing after a commit. */
   abort(): void {
     const { descriptor } = this;
     if (descriptor === null) return;

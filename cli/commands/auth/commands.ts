@@ -1,4 +1,4 @@
-/** `proa auth`: whether requests need a user. */
+/** `proa auth`: authentication and access tokens. */
 import { command, option } from "../../parser/command.ts";
 import { text } from "../../parser/values.ts";
 

@@ -1,4 +1,4 @@
-/** What `proa auth` does. */
+/** Implements `proa auth`. */
 import { clientOf } from "../../client/client.ts";
 import type { Context } from "../../context.ts";
 import { changeRules, readRules } from "../../../src/client/http/user_requests.ts";

@@ -19,7 +19,7 @@ export interface Entry extends Partial<Pick<NodeSettingValues, "id" | "servers" 
   readonly clusterId?: string;
 }
 
-/** The member that answers may not have applied `member add` yet. */
+/** The responding member may not have applied `member add` yet. */
 const lookup = { attempts: 5, pauseMs: 300 };
 /** How long a member of a new cluster waits to learn whether the cluster already runs. Milliseconds. */
 const surveyMs = 3000;

@@ -1,4 +1,6 @@
-/** What `proa kv batch` does: operations line by line, in their order, many at a time, and a result for each line. */
+/**
+ * Implements `proa kv batch`: runs one operation per line, in order and many at a time, and prints a result for each.
+ */
 import type { Context } from "../../context.ts";
 import { escapeBytes } from "../../output/escape.ts";
 import { escapedField, FieldError } from "../../input/escaped_field.ts";
@@ -22,7 +24,7 @@ export interface BatchRequest {
   readonly stopOnError: boolean;
 }
 
-/** One line that was read: what to do, or what is wrong with it. */
+/** A parsed input line: an operation or an error. */
 interface Item {
   readonly line: number;
   readonly operation: Operation<BatchResult>;
@@ -50,7 +52,9 @@ export async function batch({ file, stopOnError }: BatchRequest, context: Contex
   if (failure !== null) throw failure;
 }
 
-/** The results of `lines` in their order, as they come. Lines of one kind share a frame; what follows waits for it. */
+/**
+ * Yields the results of `lines` in order. Consecutive lines of one kind share a frame; later lines wait for that frame.
+ */
 async function* run(client: Client, lines: readonly Line[]): AsyncGenerator<readonly Outcome[], void, void> {
   let items: Item[] = [];
   for (const line of lines) {
@@ -80,7 +84,10 @@ function resultOfError(error: unknown): BatchResult {
   throw error;
 }
 
-/** Null for an empty line and a comment. A line that begins with `{` is JSON, any other has fields between tabs or blanks. */
+/**
+ * Null for an empty line or a comment. A line that begins with `{` is JSON; others have fields separated by tabs or
+ * spaces.
+ */
 function parseLine({ number, bytes }: Line): Item | Outcome | null {
   const first = bytes.find((byte) => byte !== 0x20 && byte !== 0x09);
   if (first === undefined || first === 0x23) return null;
@@ -106,7 +113,7 @@ function jsonOf(bytes: Uint8Array): unknown {
   throw invalidLine(reading.cause === "syntax" ? "it begins with { and is not JSON" : reading.reason);
 }
 
-/** `put KEY VALUE`, `get KEY` or `del KEY`, with tabs between, as the JSON object that means the same. */
+/** Converts a tab-separated `put KEY VALUE`, `get KEY` or `del KEY` to the equivalent JSON object. */
 function fieldsOf(bytes: Uint8Array): unknown {
   const text = utf8Text(bytes);
   if (text === null) throw invalidLine(`it ${notUtf8}, and write bytes that are not text as \\xNN`);
@@ -114,7 +121,8 @@ function fieldsOf(bytes: Uint8Array): unknown {
   const [op = "", ...fields] = text.split("\t");
   const names = op === "put" ? ["key", "value"] : ["key"];
   if (!["put", "get", "del"].includes(op)) throw invalidLine(`it begins with ${JSON.stringify(op.slice(0, 20))}`);
-  while (fields.length > names.length && fields.at(-1) === "") fields.pop(); // spreadsheets make all lines equally long
+  // Spreadsheets pad all lines to the same number of fields.
+  while (fields.length > names.length && fields.at(-1) === "") fields.pop();
   if (fields.length !== names.length) {
     throw invalidLine(
       `${op} takes ${names.join(" and ")}, ${String(names.length)} fields, not ${String(fields.length)}`,
@@ -128,7 +136,7 @@ function fieldsOf(bytes: Uint8Array): unknown {
   return record;
 }
 
-/** The same with blanks between, as people type it, and quotes around what holds blanks. */
+/** The same for space-separated fields, with quotes around fields that contain spaces. */
 function wordsOf(text: string): unknown {
   const words = lineWords(text);
   const op = words.next();
@@ -141,7 +149,7 @@ function wordsOf(text: string): unknown {
   return { op, ...key, ...jsonBytes("value", escapedField("value", words.last())) };
 }
 
-/** Quotes belong to a field, except where a spreadsheet has put them around it. */
+/** Quotes are part of a field, unless a spreadsheet has enclosed the field in them. */
 function refuseQuotes([key = "", value = ""]: readonly string[]): void {
   const remedy = "use proa kv import for CSV; write a literal quote as \\x22";
   if (/^".*"$/s.test(key)) throw new FieldError(`the key ${key} has quotes around it: ${remedy}`);
@@ -162,7 +170,7 @@ function shown({ line, result }: Outcome, context: Context): string {
   return `ok rev=${String(revision)}${typeof deleted === "number" ? ` deleted=${String(deleted)}` : ""}\n`;
 }
 
-/** Exit statuses from the one that a caller must know of first to the most harmless one. */
+/** Exit statuses, from the most severe to the least. */
 const severity: readonly number[] = [1, 4, 3, 8, 2, 6, 5];
 
 /** Counts what failed, and remembers the most serious failure. */
@@ -181,7 +189,7 @@ class Tally {
     }
   }
 
-  /** The error that the command ends with: the most serious of all lines, if one failed. */
+  /** The command's error: the most severe failure of any line, if there was one. */
   failure(rest: string): ProaError | null {
     if (this.worst === null) return null;
     const { line, error } = this.worst;

@@ -1,4 +1,4 @@
-/** What `proa kv del` does: deletes one key, or a range of keys. */
+/** Implements `proa kv del`: deletes one key or a range of keys. */
 import { clientOf } from "../../client/client.ts";
 import type { Context } from "../../context.ts";
 import { escapeBytes } from "../../output/escape.ts";
@@ -68,7 +68,7 @@ type DeletionTarget =
   | { readonly kind: "key"; readonly key: Uint8Array; readonly condition: Condition; readonly shown: string }
   | { readonly kind: "range"; readonly range: KeyRange; readonly shown: string };
 
-/** What is to be deleted: one key or one range, never both and never everything by accident. */
+/** The key or range to delete. Rejects both together, and never defaults to all keys. */
 function deletionTarget(request: DelRequest): DeletionTarget {
   const { key: text, ifRev, keyEncoding: encoding } = request;
   const range = typedRange(request, "del");

@@ -14,7 +14,7 @@ import { jsonLine, out } from "../../output/output.ts";
 import { jsonBytes } from "../../../src/client/keys/key_text.ts";
 import type { KeyValue } from "../../../src/client/keys/key_value.ts";
 
-/** How much is written at a time. Characters. */
+/** The size of one write. Characters. */
 const chunkLength = 64 * 1024;
 
 type Format = "jsonl" | "json" | "yaml" | "env" | "dir";

@@ -1,4 +1,4 @@
-/** What `proa kv get` does: prints one value, or the keys and values below a prefix. */
+/** Implements `proa kv get`: prints one value, or the keys and values under a prefix. */
 import { clientOf } from "../../client/client.ts";
 import type { Context } from "../../context.ts";
 import { escapeBytes } from "../../output/escape.ts";
@@ -16,7 +16,7 @@ import { ls } from "./ls.ts";
 export interface GetRequest {
   readonly key: string | undefined;
   readonly prefix: string | undefined;
-  /** Whether a terminal gets the bytes as they are. */
+  /** Whether to write unescaped bytes to a terminal. */
   readonly raw: boolean;
   readonly rev: number | undefined;
   readonly default: string | undefined;
@@ -57,13 +57,13 @@ export async function get(request: GetRequest, context: Context): Promise<void> 
     context.output.note("bytes that cannot be printed are shown as \\xNN; --raw writes them as they are");
 }
 
-/** Whether a terminal shows `value` and obeys nothing in it. */
+/** Whether `value` is text without control characters that a terminal would interpret. */
 function isPrintable(value: Uint8Array): boolean {
   const text = utf8Text(value);
   return text !== null && !/[^\P{Cc}\t\r\n]|\r(?!\n)/u.test(text);
 }
 
-/** What is printed for a key that does not exist: `text`, without revisions. Without a text the error stays. */
+/** An error handler that returns `text`, without revisions, for a missing key. Rethrows if `text` is undefined. */
 function insteadOfNothing(text: string | undefined) {
   const value = text === undefined ? null : typedText(text, { cannot: "read the --default value", hint: "omit it" });
   return (error: unknown): { readonly value: Uint8Array; readonly facts: { readonly default: true } } => {

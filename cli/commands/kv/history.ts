@@ -1,4 +1,4 @@
-/** What `proa kv history` does: prints the versions of a key, the newest first. */
+/** Implements `proa kv history`: prints the versions of a key, newest first. */
 import { clientOf } from "../../client/client.ts";
 import type { Context } from "../../context.ts";
 import { escapeBytes } from "../../output/escape.ts";

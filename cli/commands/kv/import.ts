@@ -42,7 +42,7 @@ interface Item {
   readonly operation: Operation<CommandResult>;
 }
 
-/** What has happened so far. */
+/** The progress of an import. */
 interface Progress {
   imported: number;
   skipped: number;
@@ -265,7 +265,9 @@ async function write(client: Client, run: readonly Item[], progress: Progress): 
   }
 }
 
-/** How often a put is tried whose outcome is unknown: it writes the same again, so that once more does no harm. */
+/**
+ * The maximum number of attempts for a put whose outcome is unknown. A retry is safe because it writes the same value.
+ */
 const triesMax = 5;
 
 export async function putOnce(client: Client, operation: Operation<CommandResult>): Promise<CommandResult> {

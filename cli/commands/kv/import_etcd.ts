@@ -1,4 +1,4 @@
-/** `proa kv import --from etcd URL`: the keys of an etcd that runs, and with `--follow` every change after them. */
+/** `proa kv import --from etcd URL`: imports the keys of a running etcd and, with `--follow`, all later changes. */
 import type { Context } from "../../context.ts";
 import { type EtcdChange, EtcdSource } from "../../import/etcd_server.ts";
 import { libraryClient } from "../../client/library.ts";
@@ -12,10 +12,10 @@ import { successor } from "../../../src/lib/key_order.ts";
 import { sleep } from "../../../src/lib/sleep.ts";
 import type { KeyRange } from "../../../src/wire/mod.ts";
 
-/** So many keys are looked at, at a time, for those to delete. */
+/** The page size of the scan for keys to delete. */
 const pageKeys = 1000;
 
-/** Between two attempts to write. Milliseconds. */
+/** The delay between write attempts. Milliseconds. */
 const pauseMs = 500;
 
 export interface EtcdImportRequest extends ImportRequest {
@@ -46,7 +46,7 @@ export async function importFromEtcd(request: EtcdImportRequest, context: Contex
   }
 }
 
-/** Afterwards the keys here are those of `source`, whatever an earlier import has left behind. */
+/** Makes the local keys equal to those of `source`, including deleting keys left by an earlier import. */
 async function importAndDelete(source: EtcdSource, request: ImportRequest, context: Context): Promise<void> {
   using client = libraryClient(context);
   let deleted = 0;
@@ -94,14 +94,14 @@ async function followChanges(source: EtcdSource, context: Context): Promise<void
     isTold = true;
   };
   for await (const changes of source.changes(onAway)) {
-    // Of several changes of a key the last one counts, so that none waits for another.
+    // Only the last change of each key is written, so the writes can run concurrently.
     const last = new Map(changes.map((change) => [textOf(change.key), change]));
     await Promise.all([...last.values()].map((change) => putUntilDone(client, operationOf(change), onAway)));
     isTold = false;
   }
 }
 
-/** Puts the same again while the cluster cannot be reached, has no leader, or does not say what came of it. */
+/** Retries while the cluster is unreachable or has no leader, or the outcome is unknown. */
 async function putUntilDone(
   client: Client,
   operation: ReturnType<typeof operationOf>,

@@ -1,6 +1,6 @@
 /**
- * What `proa kv incr` does: reads a number, and writes the sum in a transaction that holds only while the key is what was
- * read; else again. Each transaction has an id, so that one that is sent twice counts once (rule C1).
+ * Implements `proa kv incr`: reads a number and writes the sum by compare-and-set, retrying on conflict. Each
+ * transaction has a request id, so a retransmission counts once (rule C1).
  */
 import { clientOf } from "../../client/client.ts";
 import type { Context } from "../../context.ts";
@@ -22,7 +22,7 @@ export interface IncrRequest {
   readonly keyEncoding: KeyEncoding;
 }
 
-/** What the key is; a `modRevision` of 0: it does not exist. */
+/** The state of the key. `modRevision` is 0 if the key does not exist. */
 interface Counter {
   readonly value: Uint8Array;
   readonly modRevision: number;
@@ -40,7 +40,8 @@ export async function incr({ by, requestId, ...typed }: IncrRequest, context: Co
     if (next instanceof ProaError && (requestId === undefined || tries > 1)) throw next;
     const id = requestId === undefined ? undefined : idOfTry(requestId, tries);
     const json = txnOf({ key, counter, next });
-    const fingerprint = `incr ${Buffer.from(key).toString("hex")} ${String(by)}`; // the sum depends on when it is made
+    // Not the sum, which can differ on a retry.
+    const fingerprint = `incr ${Buffer.from(key).toString("hex")} ${String(by)}`;
     const outcome = await runTxn(client, { json, requestId: id, fingerprint, doing: `add to ${shownKey(key)}` });
     const found = counterOf(outcome.results.at(-1));
     if (outcome.succeeded) {
@@ -65,7 +66,7 @@ async function read(client: HttpClient, key: Uint8Array): Promise<Counter> {
   }
 }
 
-/** The number that comes next, or why there is none. */
+/** The new value, or the error that prevents the increment. */
 function sum({
   key,
   counter,
@@ -88,8 +89,8 @@ function sum({
 }
 
 /**
- * Puts the next number if the key is still what was read. Where there is none it changes nothing, and only asks what became
- * of an earlier request with the same id.
+ * Writes the new value if the key is unchanged. If `next` is an error, the transaction writes nothing and only
+ * retrieves the outcome of an earlier request with the same id.
  */
 function txnOf({
   key,
@@ -120,7 +121,7 @@ function counterOf(result: Readonly<Record<string, unknown>> | undefined): Count
   return { value, modRevision: Number(result["mod_revision"]), lease: Number(result["lease"]) };
 }
 
-/** The same for the same try of a command that is repeated: each try has an id of its own, made of the one that was typed. */
+/** Derives the id of an attempt from the given request id, so that a repeated command uses the same ids. */
 function idOfTry(requestId: string, tries: number): string {
   if (tries === 1) return requestId;
   const [, born = "", name = "", number = ""] = /^(\d+)-(\w+)(\..*)?$/.exec(requestId) ?? [];

@@ -1,4 +1,4 @@
-/** What `proa kv ls` does: lists keys page by page, with their values, or counts them. */
+/** Implements `proa kv ls`: lists keys and values page by page, or counts the keys. */
 import { clientOf } from "../../client/client.ts";
 import type { Context } from "../../context.ts";
 import { escapeBytes } from "../../output/escape.ts";

@@ -1,4 +1,4 @@
-/** What `proa kv put` does: writes one value, perhaps on a condition or with a lease. */
+/** Implements `proa kv put`: writes one value, optionally with a condition or a lease. */
 import { clientOf } from "../../client/client.ts";
 import type { Context } from "../../context.ts";
 import { typedKey } from "../../input/key_encoding.ts";

@@ -1,4 +1,4 @@
-/** The range of keys that options name: by a prefix, or by its start and end. */
+/** The key range that the options select: a prefix, or a start and an end. */
 import { typedBound } from "../../input/key_encoding.ts";
 import type { KeyEncoding } from "../../input/key_encoding.ts";
 import { usageError } from "../../parser/usage_error.ts";
@@ -12,7 +12,7 @@ export interface RangeOptions {
   readonly keyEncoding: KeyEncoding;
 }
 
-/** The range that was asked for; null when none was. */
+/** The selected range; null if the options select none. */
 export function typedRange(request: RangeOptions, verb: string): KeyRange | null {
   const { prefix, start, end, keyEncoding: encoding } = request;
   if (prefix !== undefined && (start !== undefined || end !== undefined)) {

@@ -1,4 +1,4 @@
-/** What `proa kv txn` does: reads a transaction, as JSON or as lines, has it run, and prints what came of it. */
+/** Implements `proa kv txn`: reads a transaction as JSON or as lines, runs it, and prints the outcome. */
 import { clientOf } from "../../client/client.ts";
 import type { Context } from "../../context.ts";
 import { escapeBytes } from "../../output/escape.ts";
@@ -12,7 +12,7 @@ import { runTxn } from "../../../src/client/http/kv_requests.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
 import { linesOf } from "../../../src/lib/text_encoding.ts";
 
-/** What a node takes as the body of one request. */
+/** The largest request body that a node accepts. */
 const bodyBytesMax = 6 * 1024 * 1024;
 
 export interface TxnRequest {
@@ -72,7 +72,7 @@ export function txnOfLines(text: string): Fields {
 const targets = ["value", "version", "create_revision", "mod_revision", "lease"];
 const relations = ["=", "!=", "<", ">"];
 
-/** How a comparison of etcdctl is written here, where `line` is one. */
+/** The proa equivalent of `line`, if it is a comparison in etcdctl's syntax. */
 function etcdRemedy(line: string): string {
   const [, name = "", key = "", relation = "", operand = ""] =
     /^\s*(\w+)\("(.*)"\)\s*([=<>!]+)\s*"?(.*?)"?\s*$/.exec(line) ?? [];

@@ -1,4 +1,4 @@
-/** Safeguards of bulk changes at a terminal: the question before, and the command that undoes the change. */
+/** Safeguards for bulk changes at a terminal: a confirmation prompt, and the command that undoes the change. */
 import { clientOf } from "../../client/client.ts";
 import { connectionFlags } from "../../client/connection_options.ts";
 import { endpointsOf } from "../../client/endpoints.ts";

@@ -1,4 +1,4 @@
-/** What `proa kv watch` does: events one after another, printed or handed to a command, and where to go on next time. */
+/** Implements `proa kv watch`: prints each event or passes it to a command, and records where to resume. */
 import type { Context } from "../../context.ts";
 import { escapeBytes } from "../../output/escape.ts";
 import { typedKey } from "../../input/key_encoding.ts";
@@ -41,7 +41,8 @@ export async function watch(request: WatchRequest, context: Context): Promise<vo
   const cursor = request.cursor === undefined ? null : new Cursor(request.cursor);
   const timeout = timeoutMs === null ? undefined : AbortSignal.timeout(timeoutMs);
   const isOver = new ProaError("WAIT_TIMEOUT", `The watch timed out after ${String(timeoutMs)} ms (--timeout)`);
-  if (timeoutMs !== null) limitBlocking(context.deadline, isOver); // no signal comes while the reader of a pipe pauses
+  // Signals are not handled while a write to a pipe blocks.
+  if (timeoutMs !== null) limitBlocking(context.deadline, isOver);
   const handler = await handlerOf(request, context, timeout);
   using client = libraryClient(context);
   const from = cursor?.next ?? request.from ?? (request.initial ? null : (await client.revision()) + 1);
@@ -60,7 +61,7 @@ export async function watch(request: WatchRequest, context: Context): Promise<vo
   }
 }
 
-/** What comes next is what `from` changed: all before it is done. */
+/** Records that the watch starts at revision `from`: all earlier revisions are done. */
 function begin(from: number, cursor: Cursor | null, context: Context): void {
   cursor?.reached(from - 1);
   context.output.note(`watching from revision ${String(from)}`);
@@ -84,7 +85,7 @@ async function follow(
   watched: {
     readonly request: WatchRequest;
     readonly selection: WatchSelection;
-    /** Null: first what is there. */
+    /** Null to start with the existing keys. */
     readonly from: number | null;
     readonly signal: AbortSignal;
     readonly cursor: Cursor | null;
@@ -126,7 +127,7 @@ function selectionOf(request: WatchRequest): WatchSelection {
   return { key: typedKey({ text: request.key, encoding: request.keyEncoding, verb: "watch" }) };
 }
 
-/** An event as it is printed: `initial` where the key existed before the watch. */
+/** An event as it is printed. `initial` marks a key that existed before the watch. */
 interface ShownEvent {
   readonly event: WatchEvent;
   readonly revision: number;

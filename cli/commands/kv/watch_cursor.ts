@@ -1,10 +1,10 @@
-/** How far a watcher is, in a file, so that a later run goes on there. */
+/** Stores a watcher's position in a file, so that a later run can resume there. */
 import { existsSync, realpathSync, statSync } from "node:fs";
 import { jsonLine } from "../../output/output.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
 import { readJsonObject, replaceFile } from "../../../src/local/state_file.ts";
 
-/** How old the saved revision may be, in milliseconds: so much is seen again after a power cut. */
+/** The maximum age of the saved revision, in milliseconds. Events of this period are repeated after a power cut. */
 const saveMs = 100;
 
 export class Cursor {
@@ -13,21 +13,21 @@ export class Cursor {
   private isDirty = false;
   private isTimed = false;
 
-  /** Throws USAGE where the file is not a cursor. */
+  /** Throws USAGE if the file is not a cursor. */
   constructor(path: string) {
-    this.path = existsSync(path) ? realpathSync(path) : path; // what a link points to is replaced, not the link
+    this.path = existsSync(path) ? realpathSync(path) : path; // replace a symlink's target, not the link
     this.revision = readCursor(path);
     process.on("exit", () => {
       this.save();
     });
   }
 
-  /** The revision to begin with; null where nothing is known. */
+  /** The revision at which to resume; null if none was saved. */
   get next(): number | null {
     return this.revision === null ? null : this.revision + 1;
   }
 
-  /** All up to `revision` is done. */
+  /** Records that all events up to `revision` have been handled. */
   reached(revision: number): void {
     if (revision === this.revision) return;
     this.isDirty = true;

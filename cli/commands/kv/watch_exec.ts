@@ -1,6 +1,6 @@
 /**
- * What `proa kv watch --exec` does with an event: hands all of it to a command, as JSON on stdin, as files and, where they fit,
- * as variables; tries again as often as --retries says; and ends the command when it ends itself.
+ * Implements `proa kv watch --exec`. Passes each event to a command as JSON on stdin, as files and, if they fit, as
+ * variables. Retries up to --retries times, and stops the command when the watch ends.
  */
 import { closeSync, mkdtempSync, openSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -15,13 +15,13 @@ import { inheritedEnvironment } from "../../process/proxy_variables.ts";
 
 export interface ExecRequest {
   readonly command: string;
-  /** How often an event is tried again. */
+  /** The number of retries for an event. */
   readonly retries: number;
-  /** Before each of them. */
+  /** The delay before each retry. */
   readonly pauseMs: number;
 }
 
-/** One event with what it is in JSON. */
+/** An event and its JSON form. */
 export interface HandledEvent {
   readonly event: WatchEvent;
   readonly revision: number;
@@ -31,10 +31,10 @@ export interface HandledEvent {
 const stopSignals = { SIGHUP: 129, SIGINT: 130, SIGTERM: 143 } as const;
 type StopSignal = keyof typeof stopSignals;
 
-/** What a command may find in its environment, and never from outside. */
+/** The variables that are set for the command. They are never inherited. */
 const ownVariables = ["EVENT", "REVISION", "KEY", "VALUE", "KEY_FILE", "VALUE_FILE"].map((name) => `PROA_${name}`);
 
-/** How long a command has to end by itself once --timeout is over, in milliseconds. */
+/** How long a command may take to exit after --timeout expires, in milliseconds. */
 const graceMs = 2000;
 
 export class EventHandler {
@@ -56,7 +56,7 @@ export class EventHandler {
       process.on(signal, () => {
         this.stoppedBy ??= signal;
         this.stopping.abort(new Error(signal));
-        processes.signal(signal); // it may finish what it does
+        processes.signal(signal); // the command may finish its work
       });
     }
     timeout?.addEventListener("abort", () => {
@@ -67,7 +67,7 @@ export class EventHandler {
     });
   }
 
-  /** `timeout` ends a command, too. */
+  /** `timeout` also stops a running command. */
   static async start(request: ExecRequest, context: Context, timeout: AbortSignal | undefined): Promise<EventHandler> {
     const folder = explaining(() => mkdtempSync(join(tmpdir(), "proa-watch-")));
     process.once("exit", () => {
@@ -77,17 +77,20 @@ export class EventHandler {
     return new EventHandler(request, { context, timeout, folder, processes });
   }
 
-  /** Aborted when this process was asked to end. */
+  /** Aborted when this process receives a stop signal. */
   get stopped(): AbortSignal {
     return this.stopping.signal;
   }
 
-  /** Ends the process as the signal asked for, if there was one. */
+  /** Exits with the status of the stop signal, if one was received. */
   exitIfStopped(): void {
     if (this.stoppedBy !== null) process.exit(stopSignals[this.stoppedBy]);
   }
 
-  /** Runs the command until it succeeds. Throws CHECK_FAILED after the last try, or the reason why we end. */
+  /**
+   * Runs the command until it succeeds. Throws CHECK_FAILED after the last attempt, or the reason why the watch is
+   * ending.
+   */
   async handle(handled: HandledEvent): Promise<void> {
     const files = this.write(handled);
     const env = this.environmentOf(handled, files);
@@ -97,7 +100,7 @@ export class EventHandler {
         this.throwIfEnding();
         const status = await this.runOnce({ command, env, event: files.event });
         if (status === 0) return;
-        this.throwIfEnding(); // it ended with us, and does not count as done
+        this.throwIfEnding(); // the command was interrupted, so the event is not done
         const failure = `the command exited with ${String(status)} on revision ${String(handled.revision)}`;
         if (tries > retries) {
           const all = tries === 1 ? "" : `, after ${String(tries)} attempts`;
@@ -128,7 +131,7 @@ export class EventHandler {
     }
   }
 
-  /** Under names of their own: what a command leaves running never reads another event. */
+  /** Uses new file names for each event, so that a leftover background process never reads another event. */
   private write({ event, json }: HandledEvent): {
     readonly event: string;
     readonly key: string;
@@ -185,7 +188,7 @@ export class EventHandler {
   }
 }
 
-/** Whether a command takes an absent variable for an empty one: it neither says what else to take, nor looks at the file. */
+/** Whether the command would treat an unset variable as empty: it has no fallback and does not use the file. */
 function relyOn(command: string, name: string): boolean {
   if (command.includes(`${name}_FILE`)) return false;
   return new RegExp(`(?<!\\{)\\b${name}\\b|\\{${name}\\b(?!:?[-+=?])`).test(command);

@@ -1,4 +1,4 @@
-/** What a new node asks a running cluster before it joins: which one it is, and where its nodes listen. */
+/** Queries a running cluster for its identity and its members' addresses before a new node joins. */
 import { rmSync } from "node:fs";
 import { join } from "node:path";
 import { HttpClient } from "../../../src/client/http/client.ts";
@@ -17,13 +17,13 @@ export interface RunningCluster {
   readonly servers: readonly Server[];
 }
 
-/** How long the endpoints may take, in milliseconds. */
+/** The timeout for the endpoints, in milliseconds. */
 const patienceMs = 5000;
 
 /**
- * The cluster that serves at `endpoints`; where none answers and the node has joined before, what `data` knows of it: so all nodes
- * of a cluster can start after a power cut although none serves yet. Throws a `ProaError`, DATA_FOREIGN for an id that has left,
- * or that votes and would come back with an empty disk (rule P13).
+ * The cluster at `endpoints`. If no endpoint responds and the node has joined before, uses the cluster recorded in
+ * `data`, so that all nodes can start after a power cut. Throws a `ProaError`: DATA_FOREIGN for an id that was removed,
+ * or for a voter that would return with an empty disk (rule P13).
  */
 export async function runningCluster(
   endpoints: readonly string[],
@@ -79,7 +79,7 @@ export function keepJoinedServers(
   else writeStateFile(path, `${JSON.stringify({ cluster, cluster_id: clusterId, servers })}\n`);
 }
 
-/** What the first node says that answers. */
+/** The status of the first node that responds. */
 export async function statusOf(
   endpoints: readonly string[],
   clusterKeyFile: string | undefined,

@@ -1,4 +1,4 @@
-/** What `proa node start` does: serves until it is told to end, and stops at once when something breaks. */
+/** Implements `proa node start`: serves until it is stopped, and exits immediately on a fatal error. */
 import { resolve } from "node:path";
 import type { NodeValues } from "../../config/node_settings.ts";
 import type { Context } from "../../context.ts";
@@ -35,7 +35,7 @@ const closeMs = 10_000;
 
 type ResolvedValues = NodeValues & { readonly memoryLimit: number };
 
-/** What only the command line says. */
+/** Options that exist only as flags. */
 export interface TypedAlone extends ManagedFlags {
   readonly allowFaults: string | undefined;
   readonly exitWithParent: boolean;
@@ -52,7 +52,7 @@ export interface Variant {
   beforeListening(node: Node): Promise<void>;
 }
 
-/** Runs until SIGTERM, SIGINT or, if asked for, the end of stdin; then ends the process with 143, 130 or 0. */
+/** Runs until SIGTERM, SIGINT or, if requested, the end of stdin; then exits with 143, 130 or 0. */
 export async function runNode(
   values: ResolvedValues,
   options: TypedAlone & { readonly configuration: Configuration },
@@ -77,7 +77,7 @@ export async function runNode(
   if (id === null && !isManaged) logger.log("info", "creating a cluster of one node", { data: resolve(data) });
 
   const join = isManaged ? null : await joinById(values, managed.timeoutMs, logger);
-  setProcessAuthorization(null); // it was for the cluster that the node joins: from here on it answers for others
+  setProcessAuthorization(null); // the credentials were only for joining; the node now acts for its clients
   const settings = settingsOf(values, options, join);
   const starting = provisionAndStart(variant?.adapt(settings, logger) ?? settings, managed, {
     runtime,
@@ -141,7 +141,7 @@ async function joinById(values: NodeValues, timeoutMs: number, logger: Logger): 
       import("../../../src/server/secure_node.ts"),
       import("../../../src/client/security.ts"),
     ]);
-    setProcessSecurity(secureNode(tls, logger).service.security); // the cluster is asked as nodes ask each other
+    setProcessSecurity(secureNode(tls, logger).service.security); // connect with this node's own certificate
   }
   return runningCluster(join, { id, data, clusterKeyFile, timeoutMs }).catch((cause: unknown) => {
     // The server's own hint is for clients: --ca alone does not let a node join.
@@ -191,7 +191,7 @@ function settingsOf(values: ResolvedValues, options: TypedAlone, join: Joined): 
   };
 }
 
-/** Null for a node without a certificate. Throws USAGE where the rest is named without it. */
+/** Null for a node without a certificate. Throws USAGE if a CA or key is given without one. */
 function tlsOf(values: NodeValues): NodeTlsSettings | null {
   const { ca = null, cert = null, key = null, tls: mode = "required", clientCerts = "required" } = values;
   if (cert !== null) return { ca, cert, key, mode, clientCertificates: clientCerts };
@@ -222,7 +222,10 @@ function limitsOf({
   };
 }
 
-/** A failed assertion or disk ends the process at once (crash-stop): no later promise of the node could be trusted. */
+/**
+ * A failed assertion or disk ends the process at once (crash-stop): the node's later votes and acknowledgements could
+ * not be trusted.
+ */
 function crashOnUncaughtError({
   json,
   data,
@@ -246,7 +249,7 @@ function explained(error: unknown, data: string): unknown {
   return error instanceof CorruptError ? explainCorruption(error, data) : error;
 }
 
-/** Resolves at the end of stdin. What is written there is ignored. */
+/** Resolves at the end of stdin. The input is discarded. */
 function endOfInput(): Promise<void> {
   return new Promise((resolve) => {
     const end = (): void => {

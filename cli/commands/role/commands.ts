@@ -1,4 +1,4 @@
-/** `proa role`: what users may do. */
+/** `proa role`: roles and their permissions. */
 import { keyEncoding } from "../../input/key_encoding.ts";
 import { command, optional, required } from "../../parser/command.ts";
 import { prefixOption } from "../../parser/key_prefix.ts";

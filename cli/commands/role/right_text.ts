@@ -1,4 +1,4 @@
-/** A right of a role as the cells of a table. */
+/** Formats a permission of a role as table cells. */
 import { escapeBytes } from "../../output/escape.ts";
 import { bytesOfJson } from "../../../src/client/keys/key_text.ts";
 import type { Json } from "../../../src/client/http/user_requests.ts";

@@ -1,4 +1,4 @@
-/** What `proa role` does. */
+/** Implements `proa role`. */
 import { clientOf } from "../../client/client.ts";
 import type { Context } from "../../context.ts";
 import { type KeyEncoding, typedBound, typedKey } from "../../input/key_encoding.ts";

@@ -12,15 +12,15 @@ export interface CompletionOptions {
   readonly self: readonly string[];
   readonly env: NodeJS.ProcessEnv;
   readonly nodes: readonly number[];
-  /** Words that only the prompt knows, and the commands that they stand for. */
+  /** Aliases that exist only at the prompt, and their commands. */
   readonly shorthands: readonly string[];
 }
 
-/** How many keys are offered, and how long they may take. */
+/** The maximum number of suggested keys, and the timeout for fetching them. */
 const keysMax = 100;
 const keysMs = 1000;
 
-/** The words that `line` may end with, and the part of it that they replace. */
+/** The completions of `line`, and the part of it that they replace. */
 export async function complete(line: string, options: CompletionOptions): Promise<[string[], string]> {
   const { commands } = options;
   const words = line.trimStart().split(/\s+/);
@@ -45,7 +45,7 @@ export async function complete(line: string, options: CompletionOptions): Promis
   return [hits.length === 1 ? hits.map((word) => `${word} `) : hits, begun];
 }
 
-/** Keys that begin with `prefix`, as they are typed; none when the cluster does not answer soon. */
+/** The keys that begin with `prefix`, in command-line form; none if the cluster does not respond in time. */
 function keysFrom(prefix: string, { self, env }: CompletionOptions): Promise<readonly string[]> {
   const [program = "", ...before] = self;
   const args = [

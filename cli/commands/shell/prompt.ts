@@ -14,7 +14,7 @@ import { assert } from "../../../src/lib/assert.ts";
 import { replaceFile } from "../../../src/local/state_file.ts";
 
 export interface PromptOptions {
-  /** What can be typed. */
+  /** The available commands. */
   readonly commands: readonly CommandOutline[];
   /** The program that runs a command line. */
   readonly self: readonly string[];
@@ -36,29 +36,29 @@ type TypedLine = { readonly kind: "typed"; readonly text: string } | { readonly 
 
 const promptText = "proa> ";
 
-/** How many lines are kept. */
+/** The maximum number of history lines. */
 const historyMax = 1000;
 
-/** How long after the end of a command the signal may arrive that ended it. Milliseconds. */
+/** How long after a command exits the signal that ended it may still arrive here. Milliseconds. */
 const lateSignalMs = 300;
 
-/** The verbs of `proa demo` that may be typed without that word. */
+/** The subcommands of `proa demo` that may be typed without `demo`. */
 const shorthands = [
   ...["status", "env", "logs", "kill", "restart"],
   ...["pause", "resume", "partition", "cut", "delay", "drop", "heal"],
 ];
 
-/** Reads lines until the user leaves. A command that is interrupted or crashes takes nothing with it. */
+/** Reads lines until the user leaves. An interrupted or crashed command does not end the prompt. */
 export class Prompt {
   private readonly options: PromptOptions;
-  /** What reads the line that is being typed; null while a command has the terminal. */
+  /** The line editor; null while a command has the terminal. */
   private lines: Interface | null = null;
   private promptedAt = 0;
-  /** The newest first. */
+  /** Newest first. */
   private history: string[];
-  /** Lines that were typed and not obeyed yet. */
+  /** Lines that were entered but have not run yet. */
   private readonly typed: TypedLine[] = [];
-  /** What was typed of the next line. */
+  /** The text typed so far on the next line. */
   private begun = "";
 
   constructor(options: PromptOptions) {
@@ -83,14 +83,14 @@ export class Prompt {
   }
 
   /**
-   * Whether a SIGINT that comes now was meant for a command: one that runs, or has just ended by it, since both
-   * may be reported in any order. While a line is typed, Ctrl-C is a key and no signal.
+   * Whether a SIGINT received now was meant for a command that is running or has just exited: the signal and the exit
+   * can be reported in either order. While a line is being typed, Ctrl-C is a key, not a signal.
    */
   get interruptsCommand(): boolean {
     return this.lines === null || performance.now() < this.promptedAt + lateSignalMs;
   }
 
-  /** Prints a line without tearing what is being typed. */
+  /** Prints a line without disrupting the input line. */
   tell(text: string): void {
     err(this.lines === null ? `${text}\n` : `\r\u001b[K${text}\n`);
     this.lines?.prompt(true);
@@ -101,7 +101,7 @@ export class Prompt {
     return this.typed.shift() ?? { kind: "end" };
   }
 
-  /** What is typed, until a line is complete; several when they were pasted. */
+  /** Reads one complete line, or several if they were pasted. */
   private readLines(): Promise<readonly TypedLine[]> {
     const { history } = this;
     const lines = createInterface({
@@ -125,15 +125,15 @@ export class Prompt {
       const finish = (): void => {
         this.begun = lines.line;
         this.lines = null;
-        lines.off("close", end).close(); // gives the terminal back
+        lines.off("close", end).close(); // releases the terminal
         resolve(typed);
       };
       const take = (line: TypedLine): void => {
         typed.push(line);
-        if (typed.length === 1) setImmediate(finish); // after the other lines of what was pasted
+        if (typed.length === 1) setImmediate(finish); // after the remaining pasted lines
       };
       const end = (): void => {
-        take({ kind: "end" }); // Ctrl-D, or the end of the terminal
+        take({ kind: "end" }); // Ctrl-D, or the terminal was closed
       };
       lines.on("close", end);
       lines.on("line", (text) => {
@@ -142,7 +142,7 @@ export class Prompt {
       lines.on("SIGINT", () => {
         if (lines.line === "") return take({ kind: "interrupt" });
         out("^C\n");
-        Object.assign(lines, { line: "", cursor: 0 }); // keys that would do it mean nothing to a dumb terminal
+        Object.assign(lines, { line: "", cursor: 0 }); // a dumb terminal ignores the editing keys
         lines.prompt();
       });
       lines.on("history", (lines: string[]) => {
@@ -193,7 +193,7 @@ function readHistory(path: string | null): string[] {
     .reverse();
 }
 
-/** `kill 1` as `demo kill --dir DIRECTORY 1`: what acts on a demo acts on this one. */
+/** Expands `kill 1` to `demo kill --dir DIRECTORY 1`, so that demo commands act on this demo. */
 function withCluster(words: readonly string[], directory: string): readonly string[] {
   const [first = "", second = "", ...others] = words;
   if (shorthands.includes(first)) return ["demo", first, "--dir", directory, ...words.slice(1)];

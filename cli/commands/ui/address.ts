@@ -4,7 +4,7 @@ import type { LocalCluster } from "../../../src/local/cluster.ts";
 import { secretIn } from "../../../src/local/fault_files.ts";
 import { defaultSpace } from "../../../src/wire/mod.ts";
 
-/** It opens with `space`, where one is named. */
+/** The dashboard opens on `space`, if one is given. */
 export async function dashboard(
   service: string,
   { security = processSecurity(), space = null }: { readonly security?: Security; readonly space?: string | null } = {},
@@ -14,7 +14,9 @@ export async function dashboard(
   return `${isSecure ? "https" : "http"}://${service}/${query}`;
 }
 
-/** With the secret that lets the page give orders. What follows the # stays in the browser: it is part of no request. */
+/**
+ * Includes the secret that lets the page control the demo. The browser never sends the fragment after # in a request.
+ */
 export async function demoDashboard(
   { layout, security }: LocalCluster,
   service: string,

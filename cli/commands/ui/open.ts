@@ -1,4 +1,4 @@
-/** What `proa ui` does: finds a node that answers, and hands its address to the browser. */
+/** Implements `proa ui`: finds a responding node and opens its address in the browser. */
 import { spawn } from "node:child_process";
 import type { Context, Environment } from "../../context.ts";
 import { endpointsOf } from "../../client/endpoints.ts";
@@ -43,12 +43,12 @@ export async function openDashboard({ print, dir }: UiOptions, context: Context)
   if (!print && !isOpened) context.output.note("no browser found; open the URL manually");
 }
 
-/** Where the nodes of a demo serve; none where nothing of it runs. */
+/** The service addresses of a demo's nodes; none if no node of it is running. */
 function servicesOf(demo: LocalCluster): readonly string[] {
   return demo.running().length === 0 ? [] : (demo.file()?.servers ?? []).map(({ service }) => formatHostPort(service));
 }
 
-/** Asks what needs no user. */
+/** Uses a route that needs no authentication. */
 async function firstToAnswer(
   endpoints: readonly string[],
   security: Security | undefined,
@@ -64,7 +64,7 @@ async function firstToAnswer(
 /** Milliseconds. */
 const answerMs = 1000;
 
-/** False where there is none: without a screen, what opens addresses would take this terminal for one. */
+/** False if there is no browser. Without a display, the opener would start a text browser in this terminal. */
 function openInBrowser(url: string, env: Environment): Promise<boolean> {
   const opener = openerFor(env);
   if (opener === null) return Promise.resolve(false);

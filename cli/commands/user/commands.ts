@@ -1,4 +1,4 @@
-/** `proa user`: who may use the cluster. */
+/** `proa user`: the users of the cluster. */
 import { command, flag, option, required } from "../../parser/command.ts";
 import { list, text } from "../../parser/values.ts";
 

@@ -1,4 +1,4 @@
-/** What `proa user` does. */
+/** Implements `proa user`. */
 import { clientOf } from "../../client/client.ts";
 import type { Context } from "../../context.ts";
 import { newPassword } from "../../input/password.ts";
@@ -35,7 +35,7 @@ export async function passwd(request: PasswordRequest, context: Context): Promis
   context.output.confirmation(user, `ok user ${name} ${password === null ? "has no password" : "has a new password"}`);
 }
 
-/** The name without a password that was typed behind it, and the password that was typed there or is asked for. */
+/** Splits `name:password`, or reads the password if the argument has none. */
 async function passwordOf({
   name: typed,
   noPassword,

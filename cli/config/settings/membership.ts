@@ -107,7 +107,7 @@ export const membershipSettings = {
   }),
 } as const;
 
-/** Names go into files and messages of all nodes. */
+/** Restricted because the name appears in the files and messages of all nodes. */
 const clusterNamePattern = /^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$/;
 
 function clusterName(value: string): string {

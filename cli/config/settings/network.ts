@@ -5,9 +5,9 @@ import { choice, integer } from "../../parser/values.ts";
 import { setting, optionalSetting } from "./setting.ts";
 
 const transportKinds = ["tcp", "udp"] as const;
-/** Smaller ones would have no room for what a datagram needs beside its content. */
+/** A smaller datagram would have no room for its overhead. */
 const mtuMin = 512;
-/** The most that UDP carries over IPv4. */
+/** The largest UDP payload over IPv4. */
 const mtuMax = 65_507;
 const tlsModes = ["required", "both"] as const;
 const certificateNeeds = ["required", "optional"] as const;

@@ -80,7 +80,7 @@ export const servingSettings = {
   }),
 } as const;
 
-/** As they were typed, each of them checked. */
+/** Validates each name, and returns the names as typed. */
 function hostNames(value: string): readonly string[] {
   const names = value.split(/[,;]/).map((name) => name.trim());
   for (const name of names) parseAllowedHost(name);

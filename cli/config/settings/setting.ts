@@ -2,7 +2,7 @@
 import { flag, type OptionSpec } from "../../parser/command.ts";
 import { switchText } from "../../parser/values.ts";
 
-/** What a value is in TOML. A `path` is taken from the directory of the file; a `list` may also be one string. */
+/** The TOML type of a value. A `path` is relative to the file's directory; a `list` may also be a single string. */
 export type Shape =
   | { readonly kind: "integer" | "text" | "path" | "list" | "switch" }
   | { readonly kind: "choice"; readonly words: readonly string[] };
@@ -19,11 +19,11 @@ export interface NodeSetting<V> {
   readonly sample: TomlValue;
   /** Whether a node cannot start without it. */
   readonly isNeeded: boolean;
-  /** A value as the file has it. */
+  /** Converts a value to its TOML form. */
   toml(value: V): TomlValue;
 }
 
-/** A setting as the table has it: it may be left out unless it says otherwise. */
+/** A row of the settings table. Settings are optional by default. */
 type Row<V> = Omit<NodeSetting<V>, "isNeeded"> & { readonly isNeeded?: true };
 
 export function setting<V>(row: Row<V>): NodeSetting<V> {
