@@ -33,5 +33,5 @@ function withoutOwnPassword(hint: string, { env, globals, output }: Context): st
   const suggested = / --user (\S+)$/.exec(hint)?.[1];
   const isOtherUser = suggested !== undefined && globals.user !== null && suggested !== globals.user.split(":")[0];
   if (!isOtherUser || env["PROA_PASSWORD"] === undefined || !stdoutIsTerminal() || output.mode !== "table") return hint;
-  return hint.replace(": proa ", ": env -u PROA_PASSWORD proa ");
+  return hint.replace(/(: |&& )proa /g, "$1env -u PROA_PASSWORD proa ");
 }

@@ -11,8 +11,8 @@ export interface Security {
    * unusable.
    */
   materialFor(endpoint: string): ClientMaterial | null | Promise<ClientMaterial | null>;
-  /** The certificate error that prevents a connection to `endpoint`; null if there is none. */
-  explain(endpoint: string): Promise<ProaError | null>;
+  /** The certificate error that prevents a connection to `endpoint`; null if none is found within `timeoutMs`. */
+  explain(endpoint: string, timeoutMs: number): Promise<ProaError | null>;
 }
 
 /** Connections without TLS. */

@@ -40,6 +40,9 @@ export interface ExchangeLimits {
   readonly endWithinMs: number;
 }
 
+/** The time allowed for diagnosing a TLS failure on a fast network. */
+const diagnosisMsMin = 1500;
+
 /** Sends `request` to `endpoint` once. Only the caller may decide to repeat a write. */
 export async function exchange(
   endpoint: string,
@@ -47,6 +50,7 @@ export async function exchange(
   limits: ExchangeLimits,
   security: Security = processSecurity(),
 ): Promise<Exchange> {
+  const startedAt = performance.now();
   const controller = new AbortController();
   const abort = (): void => {
     controller.abort();
@@ -80,7 +84,9 @@ export async function exchange(
   } catch (error) {
     if (error instanceof ProaError) throw error;
     const failure = classifyFetchFailure(error);
-    const refusal = mayBeCertificate(error) ? await security.explain(endpoint) : null;
+    // The diagnosis repeats the handshake, so it may take as long as the failed attempt.
+    const diagnosisMs = diagnosisMsMin + 2 * (performance.now() - startedAt);
+    const refusal = mayBeCertificate(error) ? await security.explain(endpoint, diagnosisMs) : null;
     return { kind: "failed", ...failure, ...(refusal === null ? {} : { refusal }) };
   } finally {
     clearTimeout(beginTimer);

@@ -5,9 +5,6 @@ import type { ProaError } from "../../lib/errors.ts";
 import type { ClientMaterial, TlsPaths } from "./credentials.ts";
 import { completePaths, readMaterial, stateOfFiles } from "./files.ts";
 
-/** How long the diagnosis of a failed connection may delay the error. Milliseconds. */
-const diagnosisMs = 1500;
-
 export class ClientFiles {
   private readonly paths: TlsPaths;
   private seen = "";
@@ -30,8 +27,8 @@ export class ClientFiles {
     return this.material;
   }
 
-  async explain(endpoint: string): Promise<ProaError | null> {
+  async explain(endpoint: string, timeoutMs: number): Promise<ProaError | null> {
     const { explainFailure } = await import("./explain.ts");
-    return explainFailure(endpoint, { material: this.materialFor(), paths: this.paths }, diagnosisMs);
+    return explainFailure(endpoint, { material: this.materialFor(), paths: this.paths }, timeoutMs);
   }
 }
