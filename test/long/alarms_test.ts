@@ -1,7 +1,7 @@
 /** Alarms on real processes: full disks, memory limits, diverged replicas, and rolled-back or cloned directories. */
 import { expect, test } from "bun:test";
 import { spawn, spawnSync } from "node:child_process";
-import { cpSync, existsSync, mkdirSync, renameSync, rmSync, statfsSync, writeFileSync } from "node:fs";
+import { cpSync, existsSync, mkdirSync, readFileSync, renameSync, rmSync, statfsSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { HealthStatus } from "../../src/lib/alarms.ts";
 import { entryChecksum } from "../../src/lib/checksum.ts";
@@ -131,6 +131,24 @@ test(
       ]);
       await alarmsAre(cluster, leader, [`CLONE ${id}`]).finally(() => clone.kill("SIGKILL"));
       expect(existsSync(join(cluster.data(id), "quarantine.json"))).toBe(false);
+    }),
+  90_000,
+);
+
+const noUnshare = missing(["unshare"], { root: true });
+
+test.skipIf(noUnshare !== null)(
+  `repair signals no unrelated process that has the pid of the node${leftOut(noUnshare)}`,
+  () =>
+    withCluster(async (cluster) => {
+      // In this namespace the node is invisible, and the pid that it recorded as PID 1 of a container is the shell's.
+      const file = join(cluster.data(3), "node.json");
+      await cluster.caughtUp();
+      writeFileSync(file, readFileSync(file, "utf8").replace(/"pid":\s*\d+/, '"pid":1'));
+      const command = [proaBinary(), "node", "repair", "--data", cluster.data(3), "-e", cluster.endpoints];
+      const shell = ["sh", "-c", 'trap "echo signalled" TERM; "$@"; echo "exit $?"', "sh", ...command];
+      const { stdout, stderr } = await run("unshare", ["--pid", "--fork", "--mount-proc", ...shell]);
+      expect([stdout, stderr]).toEqual(["exit 9\n", expect.stringContaining("its process is not visible")]);
     }),
   90_000,
 );

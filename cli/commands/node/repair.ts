@@ -6,6 +6,7 @@ import { endpointsOf } from "../../client/endpoints.ts";
 import { surveyAll } from "../../client/survey.ts";
 import { type Context, timeoutMsDefault } from "../../context.ts";
 import { clusterSource } from "../snapshot/download.ts";
+import { verifiedProcess } from "./verbs.ts";
 import type { HttpClient } from "../../../src/client/http/client.ts";
 import type { NodeReport } from "../../../src/client/node_status.ts";
 import { assess, spareVoters } from "../../../src/lib/cluster_health.ts";
@@ -48,7 +49,7 @@ export async function repairNode({ data }: { readonly data: string }, context: C
   const { nodeId: id } = identity;
   await checkCluster(job);
   const running = findNode(context.runtime, directory);
-  if (running !== null) await stopNode(running, performance.now() + stopMs);
+  if (running !== null) await stopNode(verifiedProcess(directory, running), performance.now() + stopMs);
   const lock = lockDirectory({ runtime: context.runtime, directory });
   try {
     const result = await replaceData(job);
@@ -104,9 +105,8 @@ async function sourceOf(job: Job, space: string): Promise<Source | "notMember" |
   const { nodeId } = job.identity;
   for (const deadline = deadlineOf(job); performance.now() < deadline; await sleep(100)) {
     const others = await othersOf(job, space);
-    const { leader, authority } = assess(others);
-    const known = authority ?? others[0];
-    if (known === undefined) continue;
+    const { leader, authority: known } = assess(others);
+    if (known === null) continue;
     const { voters, outgoing, learners } = known.members;
     if (![...voters, ...outgoing, ...learners].includes(nodeId)) return "notMember";
     if (!canDoWithout(job, known)) {

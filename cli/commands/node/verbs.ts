@@ -19,14 +19,7 @@ export async function stopNodeOf(
   { runtime, output, deadline, env }: Context,
 ): Promise<void> {
   const data = dataOf(given, env);
-  const recorded = nodeOf(data, runtime);
-  const pid = lockHolder(resolve(data), recorded.pid);
-  if (pid === null) {
-    throw new ProaError("LOCAL_RESOURCE", `Cannot stop node ${recorded.id}: its process is not visible to this user`, {
-      hint: "the node runs as another user, in another container or on another host: stop it there",
-    });
-  }
-  const node = { id: recorded.id, pid };
+  const node = verifiedProcess(data, nodeOf(data, runtime));
   const gone = force ? await killNode(node, deadline) : await stopNode(node, deadline);
   if (!gone) {
     throw new ProaError(
@@ -44,6 +37,15 @@ export async function stopNodeOf(
     { id: node.id, pid: node.pid, forced: force },
     `stopped node ${String(node.id)} (pid ${String(node.pid)})`,
   );
+}
+
+/** The process that may be signalled. The recorded pid can belong to another process if the node runs in a container. */
+export function verifiedProcess(data: string, recorded: NodeFile): Pick<NodeFile, "id" | "pid"> {
+  const pid = lockHolder(resolve(data), recorded.pid);
+  if (pid !== null) return { id: recorded.id, pid };
+  throw new ProaError("LOCAL_RESOURCE", `Cannot stop node ${recorded.id}: its process is not visible to this user`, {
+    hint: "the node runs as another user, in another container or on another host: stop it there",
+  });
 }
 
 /** Prints the node's own view. */
