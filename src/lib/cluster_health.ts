@@ -43,7 +43,8 @@ export function assess<Status extends Observed>(statuses: readonly Status[]): As
   const hosts = statuses.filter(({ role }) => role !== "none");
   const serving = hosts.filter(({ node_id }) => !isStopped(node_id));
   const leader = leaderOf(serving);
-  const authority = leader ?? newestOf(serving) ?? newestOf(hosts);
+  // If no host responds, the other nodes still know which nodes host the space.
+  const authority = leader ?? newestOf(serving) ?? newestOf(hosts) ?? newestOf(statuses);
   if (authority === null)
     return { verdict: "unreachable", leader, authority, activeVoters: [], alarms, unavailableSpaces: [] };
   const responding = serving.map(({ node_id }) => node_id);

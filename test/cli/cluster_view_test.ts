@@ -42,6 +42,17 @@ test("a healthy cluster looks as the manual says", () => {
   );
 });
 
+test("a space whose hosts are all down has no quorum, although other nodes respond", () => {
+  const elsewhere = follower(1, { role: "none", group: 7, members: { voters: [3], outgoing: [], learners: [] } });
+  const picture = view([elsewhere], [{ endpoint: "127.0.0.1:5003", reason: "connection refused" }]);
+  expect([picture.health, picture.leader, picture.voters_active, picture.problems]).toEqual([
+    "no_quorum",
+    null,
+    0,
+    ["node 3 does not respond at 127.0.0.1:5003: connection refused"],
+  ]);
+});
+
 test("a missing node makes it degraded, and is named", () => {
   const lost = leader({ peers: [peer(1, { active: false, match: 1000, lag: 42 }), peer(2)] });
   const picture = view([follower(2), lost], [{ endpoint: "127.0.0.1:5001", reason: "connection refused" }]);

@@ -22,7 +22,8 @@ export function spaceStatus({
 }: ServedGroup & { readonly router: Router }): Readonly<Record<string, unknown>> {
   if (node.hosts(group)) return statusJson({ ...node.status(group), health: node.health.status() });
   const { term, leader, revision, appliedIndex } = router.viewOf(group);
-  const none = { voters: node.whereIs(group), outgoing: [], learners: [], learners_next: [], retired: [] };
+  const voters = node.whereIs(group).filter((host) => node.servers.some(({ id }) => id === host));
+  const none = { voters, outgoing: [], learners: [], learners_next: [], retired: [] };
   return {
     ...statusJson(node.status(groupZero)),
     group,
