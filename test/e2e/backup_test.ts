@@ -38,6 +38,7 @@ test(
         await must(cluster, `kv put k v --space ${name}`);
       }
       expect(await must(cluster, `snapshot save ${file}`)).toMatch(/of the space far\n.*of the space near\n/);
+      await must(cluster, `snapshot save --all ${file}.all`);
       await cluster.kill(far);
       const partial = { spaces: [{ space: "default" }, { space: "near", keys: 1 }], missing: [{ space: "far" }] };
       const saved = await cluster.proa(["snapshot", "save", file, "--json", "--timeout", "2s"]);
@@ -49,6 +50,13 @@ test(
         `snapshot restore ${file} --id 1 --servers 1,127.0.0.1:4001 --data ${file}.d --json`,
       );
       expect(jsonObject(restored)).toMatchObject({ spaces: ["near"], missing: partial.missing });
+
+      // The file that an earlier run wrote must not pass for a part of this backup.
+      const all = await cluster.proa(["snapshot", "save", "--all", `${file}.all`, "--json", "--timeout", "2s"]);
+      const kept = join(`${file}.all`, "far.snapshot.old");
+      expect([all.status, jsonObject(all.stdout), existsSync(kept)]).toMatchObject([3, { previous: [kept] }, true]);
+      const fromAll = `snapshot restore ${file}.all --id 1 --servers 1,127.0.0.1:4001 --data ${file}.e --json`;
+      expect(jsonObject(await must(cluster, fromAll))).toMatchObject({ spaces: ["near"], missing: partial.missing });
 
       await cluster.kill(near);
       const rescued = await cluster.proa(["snapshot", "save", file, "--json", "--data", cluster.data(near)]);

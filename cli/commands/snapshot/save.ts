@@ -133,8 +133,14 @@ async function saveToDirectory(directory: string, source: SnapshotSource, contex
   };
   const { saved, missing } = await saveSpaces(source, save, context, null);
   const spaces = saved.map((one) => ({ space: one.space, file: fileOf(one.space), ...factsOf(one) }));
-  const text = saved.map((one) => savedText(one, ` to ${fileOf(one.space)}`)).join("\n");
-  context.output.confirmation({ directory, spaces, missing }, text);
+  // A restore would take the file of an earlier run for a part of this backup.
+  const outdated = missing.map(({ space }) => fileOf(space)).filter((file) => existsSync(file));
+  const previous = outdated.map(setAside);
+  const text = [
+    ...saved.map((one) => savedText(one, ` to ${fileOf(one.space)}`)),
+    ...previous.map((file) => `kept the file of an earlier backup as ${file}`),
+  ].join("\n");
+  context.output.confirmation({ directory, spaces, missing, ...(previous.length > 0 && { previous }) }, text);
   return { saved, missing };
 }
 
@@ -193,7 +199,11 @@ function keepIfMoreComplete(file: string, { saved, missing }: Outcome): string |
   } finally {
     bytes.close();
   }
-  const path = realpathSync(file);
+  return setAside(realpathSync(file));
+}
+
+/** Renames a file to a free name that ends in `.old`, and returns that name. */
+function setAside(path: string): string {
   const kept = freePath(`${path}.old`);
   renameSync(path, kept);
   return kept;
