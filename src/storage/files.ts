@@ -2,6 +2,7 @@
 import {
   chmodSync,
   closeSync,
+  cpSync,
   existsSync,
   fstatSync,
   fsyncSync,
@@ -11,9 +12,10 @@ import {
   readFileSync,
   readSync,
   renameSync,
+  statSync,
   writeFileSync,
 } from "node:fs";
-import { dirname, resolve, sep } from "node:path";
+import { dirname, join, resolve, sep } from "node:path";
 import { CorruptError, ProaError } from "../lib/errors.ts";
 
 /** Makes `directory` and what is missing above it, for the user of this process only. */
@@ -37,6 +39,28 @@ export function replaceFileDurably(directory: string, path: string, text: string
   }
   renameSync(temporary, path);
   syncDirectory(directory);
+}
+
+/** Copies those of the named files and directories that exist from one directory to another. */
+export function copyDurably(from: string, to: string, names: readonly string[]): void {
+  for (const name of names.filter((one) => existsSync(join(from, one)))) {
+    cpSync(join(from, name), join(to, name), { recursive: true, dereference: true });
+    syncTree(join(to, name));
+  }
+  syncDirectory(to);
+}
+
+function syncTree(path: string): void {
+  if (statSync(path).isDirectory()) {
+    for (const name of readdirSync(path)) syncTree(join(path, name));
+    return syncDirectory(path);
+  }
+  const file = openSync(path, sep === "\\" ? "r+" : "r"); // Windows syncs only files that are open for writing
+  try {
+    fsyncSync(file);
+  } finally {
+    closeSync(file);
+  }
 }
 
 /** The text of a file; null if there is none. */

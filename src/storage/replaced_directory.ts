@@ -1,9 +1,9 @@
 /** Replaces the contents of a data directory and keeps the old files. Works on a mount point too. */
-import { cpSync, existsSync, mkdirSync, renameSync, rmdirSync, rmSync } from "node:fs";
+import { existsSync, mkdirSync, renameSync, rmdirSync, rmSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { errorCode } from "../lib/system_errors.ts";
 import { lockFile } from "./directory_lock.ts";
-import { explainingFileErrors, namesIn, syncDirectory } from "./files.ts";
+import { copyDurably, explainingFileErrors, namesIn, syncDirectory } from "./files.ts";
 import { identityFile } from "./identity.ts";
 import { copyOwner, isStoreFile } from "./restored_directory.ts";
 import { databaseFile } from "./sqlite_database.ts";
@@ -42,8 +42,7 @@ export function replaceDirectory(
       return exchangeInPlace(directory);
     }
     try {
-      for (const name of carried.filter((one) => existsSync(join(directory, one))))
-        cpSync(join(directory, name), join(beside, name), { recursive: true });
+      copyDurably(directory, beside, carried);
       copyOwner(directory, beside);
       return exchange(directory, beside);
     } finally {

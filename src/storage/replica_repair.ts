@@ -1,11 +1,11 @@
 /** Replaces the logs and snapshots of a stopped node by snapshots of healthy replicas. The node keeps its identity. */
-import { chownSync, cpSync, readdirSync, rmSync, statSync } from "node:fs";
+import { chownSync, readdirSync, rmSync, statSync } from "node:fs";
 import { join } from "node:path";
 import type { NodeId, Term } from "../raft/mod.ts";
 import { commitFile } from "./commit_note.ts";
 import { snapshotsDirectory } from "./data_directory.ts";
 import type { DirectoryLocation } from "./directory_lock.ts";
-import { createDirectory, explainingFileErrors, namesIn } from "./files.ts";
+import { copyDurably, createDirectory, explainingFileErrors } from "./files.ts";
 import { identityFile } from "./identity.ts";
 import { liftQuarantine, readQuarantine } from "./quarantine.ts";
 import { decodeGroup, encodeGroup, placesOf } from "./rows.ts";
@@ -35,8 +35,7 @@ export class ReplicaRepair {
     explainingFileErrors(`copy the old data to ${path}`, () => {
       finishClose(join(directory, databaseFile));
       createDirectory(path);
-      for (const name of namesIn(directory))
-        if (kept.includes(name)) cpSync(join(directory, name), join(path, name), { recursive: true });
+      copyDurably(directory, path, kept);
     });
   }
 
