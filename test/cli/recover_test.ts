@@ -1,14 +1,24 @@
 /** `proa node recover` on directories that are damaged, in use or not to be touched yet. */
 import { expect, test } from "bun:test";
-import { chownSync, existsSync, readdirSync, readFileSync, statSync, symlinkSync } from "node:fs";
+import {
+  chownSync,
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  statSync,
+  symlinkSync,
+  writeFileSync,
+} from "node:fs";
 import { join } from "node:path";
 import process from "node:process";
 import { readSurvivor } from "../../cli/commands/snapshot/survivor.ts";
 import { quoteLine } from "../../src/lib/shell_quote.ts";
-import { lockDirectory } from "../../src/storage/mod.ts";
+import { lockDirectory, writeQuarantine } from "../../src/storage/mod.ts";
 import { run, type Finished } from "../helpers/run.ts";
 import { openSqlite } from "../helpers/runtime.ts";
 import { inTempDirectory } from "../helpers/temp_directory.ts";
+import { leftOut, missing } from "../helpers/tools.ts";
 import { testIdentity } from "../storage/identities.ts";
 import { runSql } from "../storage/sqlite_world.ts";
 import { cleanEnvironment, jsonError, jsonObject, proa, proaCommand } from "./proa.ts";
@@ -57,11 +67,47 @@ test("a new cluster has what is before the damage, and the old directory stays a
     expect(contentOf(`${data}.old`)).toEqual(before);
     expect(readdirSync(parent).sort()).toEqual(["link", "n", "n.old"]);
     expect(statSync(join(data, "raft.db")).uid).toBe(statSync(`${data}.old`).uid);
-    const { store, identity, membership, leftOut } = readSurvivor(runtime, data);
-    expect([store.keyCount, membership.voters, leftOut]).toEqual([5, [id], []]);
+    const { store, identity, membership, leftOut: damage } = readSurvivor(runtime, data);
+    expect([store.keyCount, membership.voters, damage]).toEqual([5, [id], []]);
     expect([identity.nodeId, identity.clusterId]).toEqual([id, String(facts["cluster_id"])]);
     expect(identity.clusterId).not.toBe(testIdentity.clusterId);
   }));
+
+test("save and recover name the alarm of a quarantined node", () =>
+  inTempDirectory(async (parent) => {
+    const [data, file] = [join(parent, "n"), join(parent, "backup")];
+    writeTenPuts(data);
+    writeQuarantine(data, { alarm: { kind: "CORRUPT", node: id, message: "its hash differs" }, group: 0, boot: 1 });
+    const recover = ["node", "recover", "--data", data, "--servers", servers];
+    const [saved, asked] = [await proa(["snapshot", "save", file, "--data", data]), await proa(recover)];
+    expect([saved.status, existsSync(file)]).toEqual([9, true]);
+    for (const text of [saved.stdout, asked.stderr]) {
+      expect(text).toContain("alarm CORRUPT: its hash differs");
+      expect(text).not.toContain("was committed");
+    }
+    const done = await proa([...recover, "--yes", "--json"]);
+    expect(jsonObject(done.stdout)).toMatchObject({ keys: 10, alarm: { kind: "CORRUPT" } });
+  }));
+
+const noStrace = missing(["strace"]);
+
+test.skipIf(noStrace !== null)(
+  `security settings are synced before the directory is replaced${leftOut(noStrace)}`,
+  () =>
+    inTempDirectory(async (parent) => {
+      const data = join(parent, "n");
+      writeTenPuts(data);
+      mkdirSync(join(data, "pki"));
+      for (const name of ["security.json", "pki/node.key"]) writeFileSync(join(data, name), "{}");
+      const recover = [...proaCommand, "node", "recover", "--data", data, "--servers", servers, "--yes", "--quiet"];
+      const { stderr } = await run("strace", ["-y", "-e", "trace=fsync,/^rename", ...recover], {
+        env: cleanEnvironment,
+      });
+      const [beforeExchange = ""] = stderr.split(`"${data}.old"`);
+      for (const name of ["/security.json", "/pki/node.key", "/pki", ""])
+        expect(beforeExchange).toContain(`<${data}.new${name}>)`);
+    }),
+);
 
 test("a directory is refused while a node runs on it, and where nothing says where the node listens", () =>
   inTempDirectory(async (parent) => {

@@ -46,8 +46,11 @@ export async function recoverNode({ data, servers, yes }: RecoverRequest, { runt
     const self = addressOf(survivor, { directory, data, servers });
     const risk = riskOf(survivor, spaces);
     const contents = spacesFacts(survivor, spaces);
+    const isDamaged = [survivor, ...spaces.map((one) => one.survivor)].some(
+      ({ leftOut, alarm }) => leftOut.length > 0 || alarm !== null,
+    );
     if (!yes) await confirm(risk, { data, servers, isAskable: canAsk(output) });
-    else if (contents.missing.length > 0 && output.mode === "table")
+    else if ((isDamaged || contents.missing.length > 0) && output.mode === "table")
       err(`${risk}\n`); // even with --quiet
     else output.note(risk);
 

@@ -1,16 +1,18 @@
 /** What of a survivor's store was committed for certain, and what follows: as JSON has it, and in words. */
 import type { Survivor } from "./survivor.ts";
 
-export function certaintyFacts({ certain, last, leftOut }: Survivor): Readonly<Record<string, unknown>> {
+export function certaintyFacts({ certain, last, leftOut, alarm }: Survivor): Readonly<Record<string, unknown>> {
   return {
     committed_index: certain.index,
     committed_revision: certain.revision,
     uncertain_entries: last.index - certain.index,
     left_out: leftOut,
+    ...(alarm !== null && { alarm }),
   };
 }
 
-export function certaintyText({ certain, last, store, leftOut }: Survivor): string {
+export function certaintyText({ certain, last, store, leftOut, alarm }: Survivor): string {
+  if (alarm !== null) return `not certain: this data was quarantined by alarm ${alarm.kind}: ${alarm.message}`;
   const committed = `certain: everything up to revision ${String(certain.revision)} (index ${String(certain.index)}) was committed`;
   const count = last.index - certain.index;
   if (count === 0) return leftOut.length === 0 ? `${committed}, and nothing follows it` : committed;

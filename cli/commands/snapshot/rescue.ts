@@ -42,10 +42,20 @@ function reportOf(data: string, survivor: Survivor): ReadReport {
       hint: "no write has reached this node: look at the directories of the others",
     });
   }
-  const hint = `the file holds everything up to index ${String(last.index)}; the directory of another node may have more`;
-  const corruption =
-    reasons === "" ? null : new ProaError("DATA_CORRUPT", `Cannot save all of ${resolve(data)}${reasons}`, { hint });
+  const corruption = corruptionOf(resolve(data), survivor);
   return { facts: certaintyFacts(survivor), text: certaintyText(survivor), corruption };
+}
+
+function corruptionOf(directory: string, { leftOut, last, alarm }: Survivor): ProaError | null {
+  if (alarm !== null) {
+    return new ProaError("DATA_CORRUPT", `The data in ${directory} is not trustworthy: ${alarm.message}`, {
+      hint: "the file was written, but prefer the directory of another node",
+    });
+  }
+  if (leftOut.length === 0) return null;
+  return new ProaError("DATA_CORRUPT", `Cannot save all of ${directory}: it lacks ${leftOut.join("; ")}`, {
+    hint: `the file holds everything up to index ${String(last.index)}; the directory of another node may have more`,
+  });
 }
 
 function encode(

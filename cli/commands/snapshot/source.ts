@@ -12,6 +12,6 @@ export interface SnapshotSource {
 export interface ReadReport {
   readonly facts: Readonly<Record<string, unknown>>;
   readonly text: string;
-  /** Set if corruption made the source leave out the end of the log. */
+  /** Set if corruption made the source leave out the end of the log, or if the data is quarantined. */
   readonly corruption: ProaError | null;
 }

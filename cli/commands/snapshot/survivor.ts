@@ -6,6 +6,7 @@ import { existsSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Store } from "../../../src/kv/mod.ts";
+import type { Alarm } from "../../../src/lib/alarms.ts";
 import { CorruptError, ProaError } from "../../../src/lib/errors.ts";
 import type { Entry, EntryId, GroupId, Index, Membership } from "../../../src/raft/mod.ts";
 import type { Runtime } from "../../../src/runtime/runtime.ts";
@@ -15,6 +16,7 @@ import {
   openSnapshotFiles,
   parseSnapshotName,
   readIdentity,
+  readQuarantine,
   type Identity,
   type StoredLog,
 } from "../../../src/storage/mod.ts";
@@ -31,6 +33,8 @@ export interface Survivor {
   readonly certain: { readonly index: Index; readonly revision: number };
   /** What is on the disk, or was, and is not in the store; empty if nothing is. */
   readonly leftOut: readonly string[];
+  /** The alarm that quarantined the node because of this space. */
+  readonly alarm: Alarm | null;
 }
 
 /** What is left of a space besides `default`. */
@@ -76,7 +80,9 @@ function readGroup(log: StoredLog, directory: string, group: GroupId): Survivor 
   const reader = new SurvivorReader(log, group);
   reader.restore(join(directory, "snapshots"));
   reader.replay();
-  return reader.result(identityOf(directory, log));
+  const identity = identityOf(directory, log);
+  const quarantine = readQuarantine(directory, identity.nodeId);
+  return { ...reader.result(identity), alarm: quarantine?.group === group ? quarantine.alarm : null };
 }
 
 /** Also of a directory whose `identity.json` is damaged or missing: `raft.db` has a copy. */
@@ -168,7 +174,7 @@ class SurvivorReader {
     this.leftOut.push(`entries ${String(from)} to ${String(to)} (${String(from)}: ${reason})`);
   }
 
-  result(identity: Identity): Survivor {
+  result(identity: Identity): Omit<Survivor, "alarm"> {
     const { store, last, certain } = this;
     const lost = this.damagedSnapshots.filter(({ index }) => index > last.index); // of others the log has all
     const leftOut = [...lost.map(({ problem }) => problem), ...this.leftOut];
