@@ -80,8 +80,8 @@ class Operator {
     const lost = await this.evacuated();
     await cluster.wipe(lost);
     await this.addLearner();
-    if ((await this.change(`cluster set ${cluster.machines.map(({ id }) => id).join()}`)) > 1)
-      await this.change(`cluster remove ${lost.id}`);
+    const { attempts } = await this.change(`cluster set ${cluster.machines.map(({ id }) => id).join()}`);
+    if (attempts > 1) await this.change(`cluster remove ${lost.id}`);
   }
 
   async move(): Promise<void> {
@@ -128,13 +128,16 @@ class Operator {
     await Promise.all(this.cluster.endpoints.map((endpoint) => this.cluster.must(`wait ready -e ${endpoint}`)));
   }
 
-  /** Repeats a change whose outcome is unknown (exit 4), as the manual says. Returns the number of attempts. */
-  private async change(line: string, first = this.cluster.attempt(line)): Promise<number> {
+  /** Repeats a change whose outcome is unknown (exit 4), as the manual says. */
+  private async change(
+    line: string,
+    first = this.cluster.attempt(line),
+  ): Promise<{ stdout: string; attempts: number }> {
     let last = await first;
     let attempts = 1;
     for (; last.status === 4 && attempts < 3; attempts++) last = await this.cluster.attempt(line);
     if (!last.stderr.includes("already as requested")) expect({ line, ...last }).toMatchObject({ status: 0 });
-    return attempts;
+    return { stdout: last.stdout, attempts };
   }
 
   private async found(prepare: (machine: Machine) => Promise<unknown>): Promise<void> {
@@ -170,7 +173,8 @@ class Operator {
 
   private async place(space: string, voters: readonly Machine[]): Promise<void> {
     const ids = voters.length === 0 ? "all" : voters.map(({ id }) => id).join();
-    expect(await this.cluster.must(`space set ${space} --voters ${ids} --json`)).not.toContain("moving");
+    const { stdout } = await this.change(`space set ${space} --voters ${ids} --json`);
+    expect(stdout).not.toContain("moving");
     this.pinned.set(space, voters);
   }
 
@@ -218,6 +222,7 @@ test(
         expect(Math.min(...counts)).toBeGreaterThan(steps);
       } catch (error) {
         console.error(`step ${history.length} failed: ${history.slice(-30).join(" ")}`);
+        for (const line of ["cluster status", "space ls"]) console.error((await cluster.attempt(line)).stdout);
         for (const machine of cluster.machines)
           console.error(`--- node ${machine.id}\n${cluster.log(machine).slice(-1500)}`);
         throw error;
