@@ -61,7 +61,8 @@ export class HealthMonitor implements NodeHealth {
   private rotation = 0;
   private unmeasuredBytes = 0;
   private readonly startedAt: Millis;
-  private readonly startIndex: number;
+  /** The end of each log at startup. */
+  private readonly startIndexes: ReadonlyMap<GroupId, number>;
   private dueAt: Millis = Infinity;
   private cancelTimer: () => void = () => undefined;
 
@@ -72,7 +73,7 @@ export class HealthMonitor implements NodeHealth {
     this.capacity = new Capacity(node, options);
     this.relief = new HistoryRelief(node);
     this.startedAt = options.clock.now();
-    this.startIndex = node.inspect(0).log.lastIndex;
+    this.startIndexes = new Map(node.hostedGroups.map((group) => [group, node.inspect(group).log.lastIndex]));
     this.quarantine = options.quarantine;
     options.transport.onReport = (message) => this.receive(message);
     options.transport.onReporterDown = (id) => this.expire(id);
@@ -138,16 +139,19 @@ export class HealthMonitor implements NodeHealth {
 
   private send(): void {
     const { node, options } = this;
-    const { log, options: raft } = node.inspect(0);
+    const { options: raft } = node.inspect(0);
     const groups = node.hostedGroups;
     if (this.rotation >= groups.length) this.rotation = 0;
-    const current = groups.slice(this.rotation, (this.rotation += hashesPerReport)).map((group) => this.sample(group));
+    const inTurn = groups.slice(this.rotation, (this.rotation += hashesPerReport));
+    const current = inTurn.map((group) => this.sample(group));
     const payload = encodeReport({
       process: options.process,
       boot: node.boot,
       uptimeMs: Math.ceil(options.clock.now() - this.startedAt),
-      startIndex: this.startIndex,
-      durableIndex: Math.min(log.commitIndex, log.stableIndex),
+      logs: [...new Set([0, ...inTurn])].map((group) => {
+        const { commitIndex, stableIndex } = node.inspect(group).log;
+        return [group, this.startIndexes.get(group) ?? 0, Math.min(commitIndex, stableIndex)];
+      }),
       alarms: this.raised,
       hashes: this.quarantine === null ? [...this.unsent.slice(-hashesPerReport), ...current] : [],
       leads: node.ledGroups.filter((group) => node.view(group).ready),
@@ -187,10 +191,12 @@ export class HealthMonitor implements NodeHealth {
     if (report === null || !this.isPeer(from) || (bound !== 0 && bound !== directory)) return;
     const known = this.peers.get(from);
     const incarnations = known?.directory === directory ? known.incarnations : new Incarnations();
+    const wasShort = incarnations.shortLogs.length > 0;
     const isNew = incarnations.add(report, options.clock.now());
     this.peers.set(from, { directory, incarnations, report, heardAt: options.clock.now() });
     if (isNew) this.schedule(0);
-    if (isNew && incarnations.lostIndex !== null) options.logger.log("error", rollbackOf(from).message);
+    if ((isNew || !wasShort) && incarnations.shortLogs.length > 0)
+      options.logger.log("error", rollbackOf(from).message);
     if (isNew || report.hashes.length === 0) for (const check of this.checks.values()) check.forget(from);
     for (const [group, index, hash] of report.hashes) {
       if (!node.hosts(group) || index === 0) continue;
@@ -253,11 +259,14 @@ export class HealthMonitor implements NodeHealth {
   private peerAlarms(): readonly Alarm[] {
     const { node, options } = this;
     const roles = node.ledGroups.map((group) => node.inspect(group).role);
-    return this.livePeers.flatMap(([id, { incarnations, report }]): readonly Alarm[] => {
+    return this.livePeers.flatMap(([id, { incarnations }]): readonly Alarm[] => {
       if (incarnations.isCloned(options.clock.now()))
         return [{ kind: "CLONE", node: id, message: `two processes run as node ${id}: its data directory was cloned` }];
       const hasReverted = roles.some((role) => role.kind === "leader" && role.progress.get(id)?.hasReverted === true);
-      return hasReverted || report.durableIndex < (incarnations.lostIndex ?? 0) ? [rollbackOf(id)] : [];
+      const isShort = incarnations.shortLogs.some(
+        ({ group, isRefilled }) => !isRefilled && !node.spaces.wasRemoved(group),
+      );
+      return hasReverted || isShort ? [rollbackOf(id)] : [];
     });
   }
 

@@ -5,16 +5,17 @@ import type { GroupId, Index } from "../raft/mod.ts";
 
 export type HashSample = readonly [group: GroupId, index: Index, hash: string];
 
-/** Identifies one process of a node. Indexes are those of the space `default`. */
+/** The end of a group's log at startup, and the last committed entry that is on the node's disk. */
+export type LogExtent = readonly [group: GroupId, startIndex: Index, durableIndex: Index];
+
+/** Identifies one process of a node. */
 export interface Incarnation {
   /** Random, drawn at startup. */
   readonly process: number;
   readonly boot: number;
   readonly uptimeMs: number;
-  /** The end of the log at startup. */
-  readonly startIndex: Index;
-  /** The last committed entry that is on this node's disk. */
-  readonly durableIndex: Index;
+  /** The log of `default`, and those of the other groups in rotation. */
+  readonly logs: readonly LogExtent[];
 }
 
 export interface Report extends Incarnation {
@@ -42,7 +43,8 @@ function isReport(value: unknown): value is Report {
   const every = (name: string, check: (item: unknown) => boolean): boolean =>
     Array.isArray(value[name]) && value[name].every(check);
   return (
-    ["process", "boot", "uptimeMs", "startIndex", "durableIndex"].every((name) => typeof value[name] === "number") &&
+    ["process", "boot", "uptimeMs"].every((name) => typeof value[name] === "number") &&
+    every("logs", (extent) => hasTypes(extent, ["number", "number", "number"])) &&
     every("alarms", (alarm) => isRecord(alarm) && hasTypes([alarm["node"], alarm["message"]], ["number", "string"])) &&
     every("hashes", (sample) => hasTypes(sample, ["number", "number", "string"])) &&
     every("leads", (group) => typeof group === "number") &&

@@ -35,3 +35,9 @@ export function stopsNode({ kind }: Alarm): boolean {
 
 /** Followed by a node id, names the cluster record of a NOSPACE alarm that an operator activated. */
 export const manualAlarmPrefix = "alarms/nospace/";
+
+/**
+ * A repair raises the boot count by this much. Peers ignore a node whose count has gone back, and an old copy of the
+ * disk has forgotten starts.
+ */
+export const skippedBoots = 1000;

@@ -1,6 +1,7 @@
 /** Replaces the logs and snapshots of a stopped node by snapshots of healthy replicas. The node keeps its identity. */
 import { chownSync, readdirSync, rmSync, statSync } from "node:fs";
 import { join } from "node:path";
+import { skippedBoots } from "../lib/alarms.ts";
 import type { NodeId, Term } from "../raft/mod.ts";
 import { commitFile } from "./commit_note.ts";
 import { snapshotsDirectory } from "./data_directory.ts";
@@ -15,9 +16,6 @@ import type { SnapshotMeta } from "./snapshots.ts";
 import { finishClose } from "./sqlite_abandon.ts";
 import { databaseFile, diskError, openDatabase } from "./sqlite_database.ts";
 import { prepareAll } from "./sqlite_statements.ts";
-
-/** Peers ignore a node whose boot count has gone back. This covers starts that an old copy of the disk has forgotten. */
-const skippedBoots = 1000;
 
 /** The caller holds the directory lock. The node's state changes only in {@link commit}, so a repair can be repeated. */
 export class ReplicaRepair {

@@ -5,7 +5,7 @@ import { totalmem } from "node:os";
 import { dirname, join } from "node:path";
 import { HashCheck } from "../../src/health/hash_check.ts";
 import { Incarnations } from "../../src/health/incarnations.ts";
-import { decodeReport, encodeReport } from "../../src/health/report.ts";
+import { decodeReport, encodeReport, type Incarnation } from "../../src/health/report.ts";
 import { memoryLimit } from "../../src/runtime/memory_limit.ts";
 import { inTempDirectory } from "../helpers/temp_directory.ts";
 import { readQuarantine } from "../../src/storage/mod.ts";
@@ -33,25 +33,58 @@ test("hashes are compared only at equal indexes, also when this replica gets the
   expect(check.mismatch(three)).toEqual({ index: 128, peers: [2, 3], majority: "peers" });
 });
 
-const first = { process: 1, boot: 5, uptimeMs: 100, startIndex: 0, durableIndex: 40 };
+const first: Incarnation = {
+  process: 1,
+  boot: 5,
+  uptimeMs: 100,
+  logs: [
+    [0, 0, 40],
+    [7, 0, 9],
+  ],
+};
 
-function afterRestart(changes: Partial<typeof first>): Incarnations {
+function afterRestart(changes: Partial<Incarnation>): Incarnations {
   const seen = new Incarnations();
   seen.add(first, 1000);
-  seen.add({ ...first, process: 2, boot: 6, startIndex: 40, ...changes }, 2000);
+  seen.add(
+    {
+      ...first,
+      process: 2,
+      boot: 6,
+      logs: [
+        [0, 40, 40],
+        [7, 9, 0],
+        [8, 0, 0],
+      ],
+      ...changes,
+    },
+    2000,
+  );
   return seen;
 }
 
 test("a restart raises nothing, even if a report of the old process arrives late", () => {
   const seen = afterRestart({});
-  expect([seen.repeatedBoot, seen.lostIndex]).toEqual([null, null]);
+  expect([seen.repeatedBoot, seen.shortLogs]).toEqual([null, []]);
   seen.add(first, 9000);
-  expect([seen.repeatedBoot, seen.lostIndex, seen.isCloned(9000)]).toEqual([null, null, false]);
+  expect([seen.repeatedBoot, seen.shortLogs, seen.isCloned(9000)]).toEqual([null, [], false]);
 });
 
 test("a repeated boot count or a shorter log shows a rollback", () => {
   expect(afterRestart({ boot: 5 }).repeatedBoot).toBe(5);
-  expect(afterRestart({ startIndex: 39 }).lostIndex).toBe(40);
+  expect(afterRestart({ logs: [[0, 39, 39]] }).shortLogs).toEqual([{ group: 0, isRefilled: false }]);
+});
+
+test("a shorter log of any space shows a rollback until it is refilled or the node is repaired", () => {
+  const seen = afterRestart({ logs: [[0, 40, 40]] });
+  const report = (changes: Partial<Incarnation>) => {
+    seen.add({ ...first, process: 2, boot: 6, ...changes }, 3000);
+    return seen.shortLogs;
+  };
+  expect(report({ logs: [[7, 8, 8]] })).toEqual([{ group: 7, isRefilled: false }]);
+  expect(report({ logs: [[0, 40, 41]] })).toEqual([{ group: 7, isRefilled: false }]);
+  expect(report({ logs: [[7, 8, 9]] })).toEqual([{ group: 7, isRefilled: true }]);
+  expect(report({ process: 3, boot: 1007, logs: [[7, 8, 8]] })).toEqual([]);
 });
 
 test("alternating processes are a clone until one of them stops", () => {
