@@ -216,6 +216,8 @@ test(
           await operator[step]();
           await operator.awaitReady();
           await Promise.all(writers.map((writer) => writer.stop().then(() => writer.verify())));
+          for (const machine of cluster.machines)
+            expect(cluster.log(machine)).not.toMatch(/rolled back|alarm \w+ raised/);
         }
         const counts = writers.map(({ acknowledged }) => acknowledged.length);
         console.log(`verified ${counts.join(" + ")} acknowledged writes`);
