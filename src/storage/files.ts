@@ -82,6 +82,7 @@ const volumeEntries = [
   /^(lost\+found|\.snapshots?|\.snap|\.zfs|\.etc|@eaDir|#recycle|a?quota\.(user|group)|\.(git)?keep)$/,
   /^\.(DS_Store|fseventsd|Spotlight-V100|TemporaryItems|Trashes|Trash-\d+)$/,
   /^(System Volume Information|\$RECYCLE\.BIN|desktop\.ini|Thumbs\.db)$/i,
+  /^\.config$/, // the systemd unit and the image set HOME to the data directory, and `rm -rf DIR/*` skips hidden files
 ];
 
 /** The names in a directory, without `lost+found` and similar entries; none if the directory does not exist. */

@@ -45,7 +45,7 @@ export function createRestoredDirectory({ runtime, directory }: DirectoryLocatio
       fill({ runtime, directory }, restoring);
       if (existed) copyOwner(directory, directory);
     } catch (error) {
-      for (const name of usedNames(directory)) rmSync(join(directory, name), { recursive: true, force: true });
+      for (const name of namesIn(directory)) rmSync(join(directory, name), { recursive: true, force: true });
       if (!existed) rmSync(directory, { recursive: true, force: true });
       throw error;
     }
@@ -63,16 +63,11 @@ export function copyOwner(model: string, path: string): void {
   const { uid, gid } = statSync(model);
   const status = statSync(path);
   if (status.uid === 0 && uid !== 0) chownSync(path, uid, gid);
-  if (status.isDirectory()) for (const name of usedNames(path)) copyOwner(model, join(path, name));
-}
-
-/** The entries of a directory, except the one that a freshly formatted volume has. */
-function usedNames(directory: string): readonly string[] {
-  return namesIn(directory).filter((name) => name !== "lost+found");
+  if (status.isDirectory()) for (const name of namesIn(path)) copyOwner(model, join(path, name));
 }
 
 function refuseUsed(directory: string): void {
-  if (usedNames(directory).length === 0) return;
+  if (namesIn(directory).length === 0) return;
   throw new ProaError("DATA_FOREIGN", `Cannot restore to ${directory}: it is not empty`, {
     hint: "a snapshot is restored to a directory that is empty or does not exist; no data is ever overwritten",
   });

@@ -36,6 +36,7 @@ test("data files are private, including those that an older build created", () =
 test("a fresh volume counts as an empty directory", () =>
   inTempDirectory((directory) => {
     mkdirSync(join(directory, "lost+found"));
+    mkdirSync(join(directory, ".config", "proa"), { recursive: true });
     writeFileSync(join(directory, ".DS_Store"), "");
     const { storage, lastIndex } = open(directory);
     storage.close();
