@@ -18,8 +18,11 @@ export function clockFindings({ machines, here }: Examination): readonly Finding
     return { id, machine, aheadMs, errorMs };
   });
   const clocks = [...told, { id: null, machine: here, aheadMs: 0, errorMs: 0 }];
-  const usual = medianOf(clocks.map(({ aheadMs }) => aheadMs));
-  const wrong = clocks.filter(({ aheadMs, errorMs }) => Math.abs(aheadMs - usual) > differenceMin + errorMs);
+  const { aheadMs: usual, errorMs: usualErrorMs } = medianOf(clocks);
+  // Both sides of the comparison are measurements, each uncertain by half of its round trip.
+  const wrong = clocks.filter(
+    ({ aheadMs, errorMs }) => Math.abs(aheadMs - usual) > differenceMin + errorMs + usualErrorMs,
+  );
   return [...Map.groupBy(wrong, ({ aheadMs }) => Math.round((aheadMs - usual) / differenceMin))].map(([, group]) => {
     const nodes = group.flatMap(({ id }) => id ?? []);
     const offMs = (group[0]?.aheadMs ?? 0) - usual;
@@ -31,6 +34,7 @@ export function clockFindings({ machines, here }: Examination): readonly Finding
   });
 }
 
-function medianOf(values: readonly number[]): number {
-  return values.toSorted((a, b) => a - b)[Math.floor((values.length - 1) / 2)] ?? 0;
+function medianOf(clocks: readonly Clock[]): Pick<Clock, "aheadMs" | "errorMs"> {
+  const sorted = clocks.toSorted((a, b) => a.aheadMs - b.aheadMs);
+  return sorted[Math.floor((clocks.length - 1) / 2)] ?? { aheadMs: 0, errorMs: 0 };
 }

@@ -1,4 +1,5 @@
 /** Whether the cluster has a quorum, and how many more failures it tolerates. */
+import { isLoopbackName, parseHost } from "../../../../src/lib/hosts.ts";
 import type { NodeRow } from "../../../client/cluster_view.ts";
 import type { Examination } from "../examination.ts";
 import type { Finding } from "../finding.ts";
@@ -44,16 +45,24 @@ function votersFinding(found: Examination, missing: readonly NodeRow[]): readonl
 }
 
 /** A cluster that was made so: one node is a choice, two are worse than one. */
-function tooFew({ view, reports, isManaged }: Examination): Finding {
-  const { voters } = view;
+function tooFew(found: Examination): Finding {
+  const { voters } = found.view;
   const message =
     voters === 1
       ? "the cluster has one voter: it tolerates no failure; three voters tolerate one"
       : "the cluster has two voters: it stops when either fails; three voters tolerate one failure";
-  const command = isManaged
-    ? "proa token create; on a new host: proa node start --join HOST --token TOKEN"
-    : `proa cluster add ${unusedId(reports)} HOST:PORT`;
-  return { ...common, severity: voters === 1 ? "advice" : "warning", nodes: [], message, command };
+  return { ...common, severity: voters === 1 ? "advice" : "warning", nodes: [], message, command: growCommand(found) };
+}
+
+function growCommand({ reports, isManaged, isDemo }: Examination): string {
+  const join = "on a new host: proa node start --join HOST --token TOKEN";
+  if (isManaged) return `proa token create; ${join}`;
+  const id = unusedId(reports);
+  const address = reports[0]?.servers[0]?.replicate ?? "";
+  // A node that was started without flags is node 1, has never had peers, and is unreachable from other hosts.
+  if (id === 2 && !isDemo && isLoopbackName(parseHost(address)?.name ?? ""))
+    return `stop the node, then: proa node start --init --advertise HOST; ${join}`;
+  return `proa cluster add ${id} HOST:PORT`;
 }
 
 function isMissing(state: NodeRow["state"]): boolean {

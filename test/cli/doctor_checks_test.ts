@@ -1,0 +1,31 @@
+import { expect, test } from "bun:test";
+import { clockFindings } from "../../cli/commands/doctor/checks/clocks.ts";
+import { quorumFindings } from "../../cli/commands/doctor/checks/quorum.ts";
+import type { Examination } from "../../cli/commands/doctor/examination.ts";
+
+function clockMessages(...clocks: readonly (readonly [aheadMs: number, errorMs: number])[]): readonly string[] {
+  const machines = new Map(clocks.map(([clockAheadMs, clockErrorMs], at) => [at + 1, { clockAheadMs, clockErrorMs }]));
+  return clockFindings({ machines, here: null } as unknown as Examination).map(
+    ({ message }) => message.split(":")[0] ?? "",
+  );
+}
+
+test("a clock offset within the measurement error is not reported", () => {
+  expect(clockMessages([3000, 3000], [3000, 3000], [3000, 3000])).toEqual([]);
+  expect(clockMessages([-3000, 3000])).toEqual([]);
+  expect(clockMessages([3000, 5], [3000, 5], [3000, 5])).toEqual([
+    "the clock of this machine is 3 s behind the others",
+  ]);
+  expect(clockMessages([0, 3000], [0, 3000], [9000, 3000])).toEqual(["the clock of node 3 is 9 s ahead of the others"]);
+});
+
+function growCommand(replicate: string): string | undefined {
+  const view = { nodes: [], quorum: 1, voters: 1, voters_active: 1, leader: 1 };
+  const reports = [{ members: { voters: [1] }, servers: [{ id: 1, replicate }] }];
+  return quorumFindings({ view, reports } as unknown as Examination)[0]?.command;
+}
+
+test("a single node on loopback is advised to grow with --init", () => {
+  expect(growCommand("127.0.0.1:4001")).toContain("--init --advertise HOST");
+  expect(growCommand("db1:4001")).toBe("proa cluster add 2 HOST:PORT");
+});
