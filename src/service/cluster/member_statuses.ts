@@ -11,8 +11,8 @@ export interface MemberStatus {
   readonly status: Readonly<Record<string, unknown>> | null;
 }
 
-/** How long a member may take, at most. Milliseconds. */
-const patienceMs = 1000;
+/** The timeout for a member that Raft reports as inactive. Other members get half of the caller's remaining time. */
+const inactiveTimeoutMs = 1000;
 
 /** This node included. Each is asked at its service port, all at once. */
 export function statusOfMembers(call: Call): Promise<readonly MemberStatus[]> {
@@ -20,12 +20,14 @@ export function statusOfMembers(call: Call): Promise<readonly MemberStatus[]> {
   const own = node.status(groupZero);
   const { voters, outgoing, learners } = own.members;
   const ids = [...new Set([...voters, ...outgoing, ...learners])];
-  const timeoutMs = Math.min(patienceMs, remainingMs(call) / 2);
+  const timeoutMs = remainingMs(call) / 2;
   return Promise.all(
     ids.map(async (id) => {
       if (id === node.id) return { id, status: statusJson(own) };
       const server = node.servers.find((other) => other.id === id);
-      const status = server === undefined ? null : await call.context.router.http.get(server, "/api/status", timeoutMs);
+      const isInactive = own.peers.some((peer) => peer.id === id && !peer.active);
+      const limitMs = isInactive ? Math.min(inactiveTimeoutMs, timeoutMs) : timeoutMs;
+      const status = server === undefined ? null : await call.context.router.http.get(server, "/api/status", limitMs);
       return { id, status: isRecord(status) && status["node_id"] === id ? status : null };
     }),
   );

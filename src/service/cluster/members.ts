@@ -121,8 +121,13 @@ export function setsOf({ voters, learners }: Membership): MemberSets {
   return { voters, learners };
 }
 
-/** How long to wait for a voter that does not respond: a busy node looks like a dead one at first. */
-const silenceMs = 1000;
+/**
+ * How long to wait for a voter that does not respond, because a busy node looks like a dead one at first: a fifth of
+ * the caller's timeout, from 1 to 5 seconds, and never more than half of that timeout.
+ */
+function silenceMs(timeoutMs: number): number {
+  return Math.min(Math.max(1000, timeoutMs / 5), 5000, timeoutMs / 2);
+}
 
 /** Retries while a needed voter is silent, or while spaces are still moving away from a leaving node. */
 async function changeWithRetries(call: Call, wanted: MemberChange): Promise<GuardedOutcome> {
@@ -131,7 +136,7 @@ async function changeWithRetries(call: Call, wanted: MemberChange): Promise<Guar
     const outcome = await change(call, wanted);
     const isSilence = outcome.kind === "refused" && outcome.reason === "quorumLost";
     const isMoving = outcome.kind === "blocked" && outcome.blockers.every(({ reason }) => reason !== "pinned");
-    const patienceMs = isMoving ? 0.8 * timeoutMs : Math.min(silenceMs, timeoutMs / 2);
+    const patienceMs = isMoving ? 0.8 * timeoutMs : silenceMs(timeoutMs);
     if (!(isSilence || isMoving) || timeoutMs - remainingMs(call) > patienceMs) return outcome;
     await sleep(surveyPauseMs);
   }

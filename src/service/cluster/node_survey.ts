@@ -12,8 +12,13 @@ import type { Router } from "../routing/router.ts";
 import type { NamedSpace } from "../spaces/served_spaces.ts";
 import { spaceStatus } from "./status_json.ts";
 
-/** How long a node may take to answer: it never waits for others. Milliseconds. */
-const answerMs = 1000;
+/**
+ * The bounds of the timeout of a status request, which outlives the client's request. A responsive node gets four times
+ * its last latency, so that a hang is detected quickly. Any other node gets the maximum: it is already reported without
+ * a status, and may only be distant or busy.
+ */
+const timeoutMsMin = 1000;
+const timeoutMsMax = 10_000;
 /** How long a look waits for nodes that answered before; for others it waits less. Milliseconds. */
 const patienceMs = 400;
 const silentPatienceMs = 50;
@@ -39,6 +44,8 @@ interface Subject {
   at: Millis | null;
   /** The question that it has not answered yet. */
   asking: Promise<void> | null;
+  /** The timeout of the next request. */
+  timeoutMs: Millis;
 }
 
 interface SurveyPorts {
@@ -101,7 +108,7 @@ class NodeSurvey {
   private subjectOf({ id, service }: Pick<Server, "id" | "service">): Subject {
     const known = this.subjects.get(id);
     if (known?.service === service) return known;
-    const subject: Subject = { service, status: null, reason: null, at: null, asking: null };
+    const subject: Subject = { service, status: null, reason: null, at: null, asking: null, timeoutMs: timeoutMsMax };
     this.subjects.set(id, subject);
     return subject;
   }
@@ -121,7 +128,8 @@ class NodeSurvey {
   }
 
   private async exchangeWith(id: NodeId, subject: Subject): Promise<void> {
-    const limits = { beginWithinMs: answerMs, endWithinMs: answerMs };
+    const startedAt = this.ports.clock.now();
+    const limits = { beginWithinMs: subject.timeoutMs, endWithinMs: subject.timeoutMs };
     const path = pathInSpace("/api/status", this.space.name);
     const request = { method: "GET", path, headers: this.ports.access.headersFor() } as const;
     const result = await exchange(subject.service, request, limits, this.ports.security);
@@ -131,6 +139,8 @@ class NodeSurvey {
     subject.status = isIts ? status : null;
     subject.reason = isIts ? null : result.kind === "failed" ? result.reason : reasonIn(result.answer);
     subject.at = this.ports.clock.now();
+    const adaptedMs = Math.max(timeoutMsMin, Math.ceil(4 * (subject.at - startedAt)));
+    subject.timeoutMs = isIts ? Math.min(adaptedMs, timeoutMsMax) : timeoutMsMax;
   }
 }
 
