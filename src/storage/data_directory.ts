@@ -182,7 +182,10 @@ function withoutStore(directory: string): ProaError {
     "DATA_CORRUPT",
     `Cannot open ${directory}: ${databaseFile} is missing, and with it this node's votes`,
     {
-      hint: `put ${databaseFile} back, or replace the node by one with a new id and an empty directory`,
+      hint:
+        `put ${databaseFile} back. If it is lost, keep the directory. With a quorum of other voters, replace the node ` +
+        "by one with a new id and an empty directory. Otherwise, restore a backup, or save the data of another " +
+        "member: proa snapshot save FILE --data DIR",
     },
   );
 }

@@ -64,7 +64,10 @@ export function inspectDirectory<T>(location: InspectedLocation, look: (log: Sto
   } catch (error) {
     if (!(error instanceof SqliteError)) throw error;
     throw new ProaError("DATA_CORRUPT", `Cannot read the log in ${directory}: ${error.message}`, {
-      hint: "the file is not a database, or too damaged to be opened: replace the node by one with a new id",
+      hint:
+        "the file is not a database, or too corrupt to open: keep the directory. With a quorum of other voters, " +
+        "replace the node by one with a new id. Otherwise, restore a backup, or save the data of another member: " +
+        "proa snapshot save FILE --data DIR",
       cause: error,
     });
   } finally {

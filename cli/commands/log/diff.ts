@@ -192,7 +192,10 @@ function hintFor({ right, certain }: Verdict, sides: readonly [Side, Side], { in
   if (right === null) return "compare each with the log of a third node, and keep both directories";
   const other = sides[right === 0 ? 1 : 0];
   if (entries[right === 0 ? 1 : 0].entry === null)
-    return "replace the node with the corrupt log with a node that has a new id and an empty directory";
+    return (
+      "keep both directories. With a quorum of other voters, replace the corrupt node by one with a new id and an " +
+      "empty directory. Otherwise, save the data of the correct node: proa snapshot save FILE --data DIR"
+    );
   const leaves = `node ${other.nodeId ?? "?"} drops its entries from ${index} on when the leader sends replacements`;
   return certain
     ? `start the nodes: ${leaves}`
