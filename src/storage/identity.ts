@@ -90,7 +90,7 @@ export function decodeIdentity(directory: string, text: string): Identity {
   const isKnown =
     object?.["format"] === formatWithoutNumber || (object?.["format"] === format && directoryNumber !== 0);
   if (isKnown && isOwner(owner) && isCount(directoryNumber)) return { ...owner, directoryNumber };
-  throw new ProaError("DATA_CORRUPT", `Cannot open ${directory}: ${identityFile} is damaged`, {
+  throw new ProaError("DATA_CORRUPT", `Cannot open ${directory}: ${identityFile} is corrupt`, {
     hint:
       "restore the original file. If it is lost, keep the directory. With a quorum of other voters, replace the node " +
       "by one with a new id and an empty directory. Otherwise, save what can be read: proa snapshot save FILE --data DIR",

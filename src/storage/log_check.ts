@@ -45,7 +45,7 @@ export function checkDirectory(
   const problems: string[] = [];
   const frame = damagedWalFrame(join(directory, `${databaseFile}-wal`));
   if (frame !== null) {
-    problems.push(`${databaseFile}-wal: frame ${frame} is damaged, and the acknowledged data after it was not checked`);
+    problems.push(`${databaseFile}-wal: frame ${frame} is corrupt, and the acknowledged data after it was not checked`);
   }
   const groups = inspectDirectory(location, (log) => {
     problems.push(...log.damages(), ...identityProblems(directory, log));

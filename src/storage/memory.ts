@@ -213,7 +213,7 @@ export class MemoryStorage implements Storage {
     const { entries, compacted } = this.durable.get(group) ?? { entries: [], compacted: start };
     const position = index - compacted.index - 1;
     const entry = entries[position];
-    assert(entry !== undefined, "only what is stored can be damaged");
+    assert(entry !== undefined, "the entry to corrupt is not stored");
     const { checksum, payload } = entry;
     const byte = Math.floor(bit / 8) - checksumBytes;
     assert(byte < payload.length, "no such bit in this entry");

@@ -83,7 +83,7 @@ export class MemorySnapshots implements SnapshotStore {
   /** Inverts the lowest bit at `offset` of the file, as a rotten disk would: whoever reads it from now on finds it so. */
   damage(name: string, offset: number): void {
     const rotten = this.file(name).slice();
-    assert(offset < rotten.length, "damage lies inside the file");
+    assert(offset < rotten.length, "the offset is outside the file");
     rotten[offset] = (rotten[offset] ?? 0) ^ 1;
     this.files.set(name, rotten);
   }

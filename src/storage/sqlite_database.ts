@@ -79,7 +79,7 @@ export function openDatabase({ runtime, directory }: DirectoryLocation): SqliteD
   if (damaged !== null) {
     throw new ProaError(
       "DATA_CORRUPT",
-      `Cannot open ${directory}: frame ${damaged} of ${databaseFile}-wal is damaged`,
+      `Cannot open ${directory}: frame ${damaged} of ${databaseFile}-wal is corrupt`,
       {
         hint: corruptHint,
       },

@@ -83,7 +83,9 @@ test("one node becomes three under load; a plan refuses to lose the quorum; the 
     const rest = [1, 2, 3].filter((id) => id !== leader);
     const planned = `voters 1,2,3 → ${rest.join()}   quorum 2/3 → 2/2`;
     expect(await ok(cluster, "cluster", "remove", `${leader}`, "--plan")).toBe(`would change   ${planned}\n`);
-    expect(await ok(cluster, "cluster", "remove", `${leader}`)).toBe(`node ${leader} removed for good   ${planned}\n`);
+    expect(await ok(cluster, "cluster", "remove", `${leader}`)).toBe(
+      `node ${leader} removed permanently   ${planned}\n`,
+    );
     await until("the node that left knows it", async () => (await cluster.status(leader))?.removed === true);
     await until("it says so", () => Promise.resolve(cluster.log(leader).includes("has left the cluster permanently")));
     expect(cluster.log(leader)).toContain(`advice="stop it and delete its directory"`);
@@ -186,7 +188,7 @@ test(
     expect(refused).toEqual([3, expect.stringContaining(`node ${paused} does not respond`)]);
     const removed = ok(cluster, "cluster", "remove", `${leaves}`);
     cluster.signal(paused, "SIGCONT");
-    expect(await removed).toStartWith(`node ${leaves} removed for good`);
+    expect(await removed).toStartWith(`node ${leaves} removed permanently`);
   }),
   60_000,
 );

@@ -96,7 +96,7 @@ describe("data directory", () => {
       create(directory);
       for (const text of spoiled) {
         writeFileSync(join(directory, "identity.json"), text);
-        expect(refusal(() => open(directory))).toBe(`DATA_CORRUPT Cannot open ${directory}: identity.json is damaged`);
+        expect(refusal(() => open(directory))).toBe(`DATA_CORRUPT Cannot open ${directory}: identity.json is corrupt`);
         expect(readFileSync(join(directory, "identity.json"), "utf8")).toBe(text);
       }
     }));

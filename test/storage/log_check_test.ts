@@ -86,7 +86,7 @@ describe("checking a data directory", () => {
       const wal = join(copy, walName);
       flipBit(wal, readFileSync(wal).length - 3 * 16_384);
       const before = bytesIn(copy);
-      expect(problemsOf(copy)[0]).toMatch(/^raft\.db-wal: frame \d+ is damaged/);
+      expect(problemsOf(copy)[0]).toMatch(/^raft\.db-wal: frame \d+ is corrupt/);
       expect(bytesIn(copy)).toEqual(before);
     }));
 
@@ -114,7 +114,7 @@ describe("checking a data directory", () => {
     inTempDirectory((root) => {
       const directory = written(root);
       writeFileSync(join(directory, "identity.json"), "{");
-      expect(problemsOf(directory)).toEqual([`Cannot open ${directory}: identity.json is damaged`]);
+      expect(problemsOf(directory)).toEqual([`Cannot open ${directory}: identity.json is corrupt`]);
       rmSync(join(directory, "identity.json"));
       runSql(directory, "DELETE FROM entries WHERE idx = 3");
       expect(problemsOf(directory)).toEqual(["identity.json is missing", "group 0: entry 3: missing"]);

@@ -105,7 +105,7 @@ describe("SQLite storage: compaction", () => {
         const damaged = life.copy(stage, `bit${start}`);
         flipBit(join(damaged, walName), start + 24 + 13);
         const frame = (start - walHeaderBytes) / frameBytes + 1;
-        expect(() => openStorage(damaged)).toThrow(`frame ${frame} of raft.db-wal is damaged`);
+        expect(() => openStorage(damaged)).toThrow(`frame ${frame} of raft.db-wal is corrupt`);
       }
     }));
 

@@ -98,15 +98,15 @@ describe("SQLite storage: power cuts", () => {
           const damaged = life.copy(stage, `bit${start + offset}`);
           flipBit(join(damaged, walName), start + 24 + offset);
           const frame = (start - walHeaderBytes) / frameBytes + 1;
-          expect(() => openStorage(damaged)).toThrow(`frame ${frame} of raft.db-wal is damaged`);
+          expect(() => openStorage(damaged)).toThrow(`frame ${frame} of raft.db-wal is corrupt`);
         }
       }
       const salted = life.copy(stage, "salt"); // not covered by the checksum of the frame
       flipBit(join(salted, walName), walHeaderBytes + 8);
-      expect(() => openStorage(salted)).toThrow("frame 1 of raft.db-wal is damaged");
+      expect(() => openStorage(salted)).toThrow("frame 1 of raft.db-wal is corrupt");
       const damaged = life.copy(stage, "header");
       flipBit(join(damaged, walName), 20);
-      expect(() => openStorage(damaged)).toThrow("frame 0 of raft.db-wal is damaged");
+      expect(() => openStorage(damaged)).toThrow("frame 0 of raft.db-wal is corrupt");
     }));
 
   test("P11: what is left in the log from before it was rewound is no damage", () =>

@@ -151,7 +151,7 @@ describe("SQLite storage: power cuts that tear any block", () => {
           const rotten = join(root, `rotten${frame}-${offset}`);
           copyDirectory(torn, rotten);
           flipBit(join(rotten, walName), start + offset);
-          expect(() => openStorage(rotten)).toThrow(`frame ${frame + 1} of raft.db-wal is damaged`);
+          expect(() => openStorage(rotten)).toThrow(`frame ${frame + 1} of raft.db-wal is corrupt`);
         }
       }
       storage.close();

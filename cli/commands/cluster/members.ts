@@ -91,7 +91,7 @@ export async function promote(id: number, { plan }: PlanOption, context: Context
 export async function remove(id: number, { plan }: PlanOption, context: Context): Promise<void> {
   const change = await post({ remove: id, plan }, `remove node ${String(id)}`, context);
   if (plan) showPlan(change, context);
-  else say(context, change, `node ${String(id)} removed for good   ${quorums(change)}`);
+  else say(context, change, `node ${String(id)} removed permanently   ${quorums(change)}`);
 }
 
 export async function setVoters(ids: string, { plan }: PlanOption, context: Context): Promise<void> {

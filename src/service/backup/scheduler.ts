@@ -77,7 +77,8 @@ export class BackupScheduler {
       result.wrote = true;
       if (missing.length === 0) result.last = { at: startedAt, address: target.addressOf(name), bytes, node: node.id };
       await applyRetention(target, name, keep);
-      if (missing.length > 0) throw new ProaError("NO_QUORUM", `${name} lacks these spaces: ${missing.join(", ")}`);
+      if (missing.length > 0)
+        throw new ProaError("NO_QUORUM", `${name} is missing these spaces: ${missing.join(", ")}`);
     } catch (error) {
       result.error = `node ${node.id}: ${error instanceof Error ? error.message : String(error)}`.slice(0, 2000);
     }

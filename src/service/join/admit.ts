@@ -63,7 +63,7 @@ export async function admitHost(call: Call, request: JoinRequest): Promise<JoinG
 
 /** The joining host logs only the message while it waits, so the remedy is part of it. */
 function noLeader(): ProaError {
-  const remedy = "If a majority of the voters is lost for good, run proa node recover on a survivor";
+  const remedy = "If a majority of the voters is permanently lost, run proa node recover on a survivor";
   return new ProaError("NO_LEADER", `Cannot ${action} yet: it has no leader. ${remedy}`);
 }
 
