@@ -1,7 +1,8 @@
 /**
- * Notes which entry is known to be committed, so that a node that starts without a majority serves all that it can be sure of.
- * Nothing waits for a note, and nothing is promised by one: each row of the log takes along the newest of its time, and a small
- * file has the one since, which is never synced. A power cut may lose the newest notes, never make one up.
+ * Records which entry is known to be committed, so that a node that starts without a majority can serve everything up
+ * to that entry. A commit note is best effort and delays no write. Each log row carries the note that was current when
+ * the row was written. A small file, which is never synced, holds the latest note. A power failure may lose recent
+ * notes, but never produces a false one.
  */
 import { closeSync, openSync, readSync, writeSync } from "node:fs";
 import { join } from "node:path";
@@ -9,21 +10,21 @@ import { crc32 } from "../lib/checksum.ts";
 import type { EntryId, GroupId, Index } from "../raft/mod.ts";
 import { isFileError } from "./files.ts";
 
-/** Begins as the database is called, so that every proa knows it as a file of its own. */
+/** The name starts with that of the database, so that every version of proa recognises the file as its own. */
 export const commitFile = "raft.db-committed";
 
-/** The place of a group in the file. */
+/** The size of a group's slot in the file. */
 const placeBytes = 64;
 
 const utf8 = new TextEncoder();
 
-/** The text of a note. Its checksum covers the owner of the directory, so that what another one left behind says nothing. */
+/** Encodes a note. The checksum covers the directory's owner, so a note left by another owner is ignored. */
 export function encodeNote(owner: string | null, { index, term }: EntryId): string {
   const text = `${index} ${term}`;
   return `${text} ${crc32(utf8.encode(`${text} ${owner}`))}`;
 }
 
-/** What {@link encodeNote} wrote for this owner; null for anything else. */
+/** Decodes the output of {@link encodeNote} for this owner; null for anything else. */
 export function decodeNote(owner: string | null, text: string): EntryId | null {
   const [, index, term] = /^(\d{1,16}) (\d{1,16}) \d{1,10}$/.exec(text) ?? [];
   if (index === undefined || term === undefined) return null;
@@ -31,7 +32,7 @@ export function decodeNote(owner: string | null, text: string): EntryId | null {
   return encodeNote(owner, id) === text ? id : null;
 }
 
-/** The note of a group in the file in `directory`; null if there is none that counts. */
+/** Reads a group's note from the file in `directory`; null if there is no valid note. */
 export function readCommitFile(directory: string, owner: string | null, group: GroupId): EntryId | null {
   const text = new Uint8Array(placeBytes);
   const file = trying(() => openSync(join(directory, commitFile), "r"));
@@ -41,7 +42,7 @@ export function readCommitFile(directory: string, owner: string | null, group: G
   return decodeNote(owner, new TextDecoder().decode(text.subarray(0, length)).trimEnd());
 }
 
-/** Writes the file. A disk that fails is left for the log to find out: no note is worth stopping a node. */
+/** Writes the commit file. Disk errors are ignored: a note must not stop the node, and the log detects them. */
 export class CommitFile {
   private file: number | null;
 
@@ -51,7 +52,7 @@ export class CommitFile {
     private readonly owner: string | null,
   ) {
     this.file = trying(() => openSync(join(directory, commitFile), "a+", 0o600));
-    if (this.file !== null) closeSync(this.file); // it exists, and the next call leaves what is in it
+    if (this.file !== null) closeSync(this.file); // the file exists, and the next call keeps its contents
     this.file = trying(() => openSync(join(directory, commitFile), "r+"));
   }
 
@@ -77,7 +78,7 @@ function trying<T>(work: () => T): T | null {
   }
 }
 
-/** What is known of a log once all of it was read. */
+/** The result of reading a whole log. */
 export interface KnownLog {
   readonly compacted: EntryId;
   readonly last: EntryId;
@@ -85,7 +86,7 @@ export interface KnownLog {
   readonly termRuns: readonly EntryId[];
 }
 
-/** The newest of `notes` that names an entry of the log, by index and term; null if none does. */
+/** The newest of `notes` whose index and term match an entry of the log; null if none matches. */
 export function newestCommitted(log: KnownLog, notes: readonly (EntryId | null)[]): EntryId | null {
   let newest: EntryId | null = null;
   for (const note of notes) if (note !== null && note.index > (newest?.index ?? 0) && holds(log, note)) newest = note;

@@ -1,10 +1,10 @@
 /**
- * Opens a data directory: the one sequence that leads from a path to an identity and a store that may be trusted.
+ * Opens a data directory: verifies its identity and opens its store.
  *
- * The order makes every crash harmless. The lock comes first, so that two processes on an empty directory cannot both
- * create. Then `raft.db` says whose it is, then `identity.json` appears, and only then can a group be loaded and a
- * promise be made. So a store with a group and no identity has lost its identity, an identity without a store has lost
- * its promises, and neither is ever created anew (rule P13).
+ * The order of the steps is crash-safe. The lock is taken first, so that two processes cannot both initialise an empty
+ * directory. Then the owner is recorded in `raft.db`, then `identity.json` is written, and only then can a group be
+ * loaded and vote or acknowledge entries. So a store with a group but no identity has lost its identity, and an
+ * identity without a store has lost its Raft state. Neither is ever recreated (rule P13).
  */
 import { accessSync, constants, existsSync } from "node:fs";
 import { dirname, join, resolve } from "node:path";
@@ -37,7 +37,7 @@ export interface DataDirectory {
   readonly snapshots: SnapshotStore;
 }
 
-/** Where the snapshots are, in a data directory. */
+/** The subdirectory of a data directory that holds the snapshots. */
 export const snapshotsDirectory = "snapshots";
 
 /**
@@ -49,7 +49,7 @@ export function openDataDirectory(options: DirectoryLocation & { readonly expect
   return explainingFileErrors(`open ${directory}`, () => {
     finishClose(join(directory, databaseFile));
     try {
-      inspect(directory, expected); // a directory that is not ours stays as it is
+      inspect(directory, expected); // never modify a foreign directory
     } catch (error) {
       throw error instanceof ProaError && error.code === "DATA_CORRUPT" ? withCopy(options, error) : error;
     }
@@ -66,7 +66,7 @@ export function openDataDirectory(options: DirectoryLocation & { readonly expect
   });
 }
 
-/** Like `readIdentity`, but the error for a damaged file includes the copy that `raft.db` holds. */
+/** Like `readIdentity`, but the error for a corrupt file includes the copy that `raft.db` holds. */
 export function readIdentityOrExplain(location: DirectoryLocation): Identity | null {
   try {
     return readIdentity(location.directory);
@@ -75,7 +75,7 @@ export function readIdentityOrExplain(location: DirectoryLocation): Identity | n
   }
 }
 
-/** The refusal of a damaged `identity.json`, with the copy of it that `raft.db` has, as far as that can be read. */
+/** Adds the copy in `raft.db`, if it is readable, to the error for a corrupt `identity.json`. */
 function withCopy(location: DirectoryLocation, refusal: ProaError): ProaError {
   const { directory } = location;
   if (!existsSync(join(directory, databaseFile))) return refusal;
@@ -87,7 +87,7 @@ function withCopy(location: DirectoryLocation, refusal: ProaError): ProaError {
     const hint = `${databaseFile} has a copy: put this line into ${join(directory, identityFile)}, and start the node again: ${owner}`;
     return new ProaError(refusal.code, refusal.message, { hint, cause: refusal });
   } catch (error) {
-    if (error instanceof ProaError) return refusal; // of the two, it comes first
+    if (error instanceof ProaError) return refusal; // report the first of the two errors
     throw error;
   }
 }
@@ -126,12 +126,12 @@ function refuseOtherFiles(directory: string): void {
   );
 }
 
-/** What another process that is just creating the directory may put into it. */
+/** Whether another process may have created this entry while initialising the same directory. */
 function isOurs(name: string): boolean {
   return name === lockFile || name.startsWith(databaseFile) || name.startsWith(identityFile);
 }
 
-/** Decides, under the lock, whose directory this is. */
+/** Determines the identity of the directory. The caller holds the lock. */
 function settleIdentity(storage: SqliteStorage, directory: string, expected: Owner): Identity {
   const found = inspect(directory, expected);
   if (found === null) return createIdentity(storage, directory, expected);
@@ -142,8 +142,8 @@ function settleIdentity(storage: SqliteStorage, directory: string, expected: Own
 }
 
 /**
- * Gives a number to a directory that was made without. The store has it first: a crash before the file has it, too, leaves
- * a number that is found here again.
+ * Assigns a number to a directory that was created without one. The number is written to the store first, so a crash
+ * before `identity.json` is updated leaves a number that the next start reuses.
  */
 function numbered(storage: SqliteStorage, directory: string, found: Identity): Identity {
   if (storage.owner === encodeIdentity(found))

@@ -1,7 +1,7 @@
 /**
- * The lock on a data directory: one process at a time, released by the operating system when its holder dies. It is
- * SQLite's lock on an empty file, because a runtime offers no other, and a file of its own, so that nothing else in the
- * directory is read or written before it is held.
+ * The exclusive lock on a data directory. The operating system releases it when the process dies. It uses SQLite's
+ * lock, because the runtimes offer no other. The lock has its own empty file, so that nothing else in the directory is
+ * read or written before the lock is held.
  */
 import { existsSync } from "node:fs";
 import { join } from "node:path";
@@ -12,7 +12,7 @@ import { makePrivate } from "./files.ts";
 
 export interface DirectoryLocation {
   readonly runtime: Pick<Runtime, "openSqlite">;
-  /** Must exist, but for {@link directoryInUse}. */
+  /** Must exist, except for {@link directoryInUse}. */
   readonly directory: string;
 }
 
@@ -22,10 +22,13 @@ export interface DirectoryLock {
   release(): void;
 }
 
-/** Every lock that is held. Runtimes close databases that nobody refers to, and a lock must not end by such an accident. */
+/** All held locks. Runtimes close unreferenced databases during garbage collection, which would release the lock. */
 const held = new Set<SqliteDatabase>();
 
-/** Takes the lock, until it is released or the process ends. Throws DATA_LOCKED while somebody holds it, be it this process. */
+/**
+ * Takes the lock until it is released or the process exits. Throws DATA_LOCKED if any process holds it, including this
+ * one.
+ */
 export function lockDirectory(location: DirectoryLocation): DirectoryLock {
   const lock = tryLock(location);
   makePrivate(join(location.directory, lockFile));
@@ -37,12 +40,12 @@ export function lockDirectory(location: DirectoryLocation): DirectoryLock {
   });
 }
 
-/** As {@link lockDirectory}; null where no node has ever been: taking the lock would make its file. */
+/** Like {@link lockDirectory}, but returns null if no node has used the directory, to avoid creating the lock file. */
 export function lockUsedDirectory(location: DirectoryLocation): DirectoryLock | null {
   return existsSync(join(location.directory, lockFile)) ? lockDirectory(location) : null;
 }
 
-/** Whether a process holds the directory now. Takes the lock for a moment if none does; creates nothing. */
+/** Whether a process holds the lock. Takes the lock briefly if it is free. Creates no files. */
 export function directoryInUse(location: DirectoryLocation): boolean {
   if (!existsSync(join(location.directory, lockFile))) return false;
   const lock = tryLock(location);
@@ -53,7 +56,7 @@ export function directoryInUse(location: DirectoryLocation): boolean {
 function tryLock({ runtime, directory }: DirectoryLocation): DirectoryLock | null {
   const database = openLockFile({ runtime, directory });
   try {
-    database.exec("PRAGMA journal_mode = MEMORY"); // or a journal file would lie beside the lock
+    database.exec("PRAGMA journal_mode = MEMORY"); // avoids a journal file next to the lock file
     database.exec("BEGIN EXCLUSIVE");
   } catch (error) {
     database.close();

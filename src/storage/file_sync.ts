@@ -1,16 +1,21 @@
-/** Syncs a file that SQLite writes, beside SQLite, so that the node goes on meanwhile. */
+/** Syncs a file that SQLite writes through separate descriptors, so that the sync can run in the background. */
 import { closeSync, fdatasync, fdatasyncSync, openSync } from "node:fs";
 
 type Done = (error: Error | null) => void;
 
 export class FileSync {
-  /** For {@link start} and {@link finish}. The system tells a failure once for each time that the file was opened, so each has its own. */
+  /**
+   * The descriptors for {@link start} and {@link finish}. The kernel reports a write error once per open file, so each
+   * method needs its own.
+   */
   private files: { readonly apart: number; readonly here: number } | null = null;
   private underway: Done | null = null;
 
   constructor(private readonly path: string) {}
 
-  /** Calls `done` once all that was written before is durable, or cannot be. One at a time. */
+  /**
+   * Syncs in the background. Calls `done` when all earlier writes are durable or the sync fails. One sync at a time.
+   */
   start(done: Done): void {
     this.underway = done;
     fdatasync(this.open().apart, (error) => {
@@ -18,7 +23,7 @@ export class FileSync {
     });
   }
 
-  /** Waits here for what {@link start} has begun. */
+  /** Blocks until the sync begun by {@link start} is complete. */
   finish(): void {
     if (this.underway !== null) this.end(this.syncNow());
   }
@@ -33,7 +38,7 @@ export class FileSync {
     }
   }
 
-  /** To be called after the database was closed: closing a file gives up all locks that this process holds on it. */
+  /** Call this after closing the database: closing a descriptor releases all of this process's locks on the file. */
   close(): void {
     this.underway = null;
     if (this.files !== null) for (const file of Object.values(this.files)) closeSync(file);
@@ -46,7 +51,7 @@ export class FileSync {
     underway?.(error);
   }
 
-  /** To be written, because Windows syncs no others. */
+  /** Opens the file for writing, because Windows cannot sync a read-only descriptor. */
   private open(): { readonly apart: number; readonly here: number } {
     return (this.files ??= { apart: openSync(this.path, "r+"), here: openSync(this.path, "r+") });
   }

@@ -1,4 +1,4 @@
-/** Files and directories that survive a power cut once these functions return (rule P10). */
+/** File and directory operations that are durable when they return (rule P10). */
 import {
   chmodSync,
   closeSync,
@@ -18,16 +18,16 @@ import {
 import { dirname, join, resolve, sep } from "node:path";
 import { CorruptError, ProaError } from "../lib/errors.ts";
 
-/** Makes `directory` and what is missing above it, for the user of this process only. */
+/** Creates `directory` and its missing parents with mode 0700. */
 export function createDirectory(directory: string): void {
   if (existsSync(directory)) return;
   const parent = dirname(resolve(directory));
   createDirectory(parent);
-  mkdirSync(directory, { mode: 0o700, recursive: true }); // recursive: another process may be as far
+  mkdirSync(directory, { mode: 0o700, recursive: true }); // recursive: another process may have just created it
   syncDirectory(parent);
 }
 
-/** Puts a file with `text` at `path`, whole or not at all. `directory` is where it lies. */
+/** Atomically writes `text` to `path`. `directory` is the parent of `path`. */
 export function replaceFileDurably(directory: string, path: string, text: string): void {
   const temporary = `${path}.tmp`;
   const file = openSync(temporary, "w", 0o600);
@@ -41,7 +41,7 @@ export function replaceFileDurably(directory: string, path: string, text: string
   syncDirectory(directory);
 }
 
-/** Copies those of the named files and directories that exist from one directory to another. */
+/** Copies the named files and directories from one directory to another, skipping any that do not exist. */
 export function copyDurably(from: string, to: string, names: readonly string[]): void {
   for (const name of names.filter((one) => existsSync(join(from, one)))) {
     cpSync(join(from, name), join(to, name), { recursive: true, dereference: true });
@@ -92,7 +92,7 @@ export function namesIn(directory: string): readonly string[] {
     : [];
 }
 
-/** Runs `work`; an error of the file system becomes one for the operator, any other passes. */
+/** Runs `work` and converts file system errors to a `ProaError`. Other errors propagate unchanged. */
 export function explainingFileErrors<T>(action: string, work: () => T): T {
   try {
     return work();
@@ -108,23 +108,23 @@ export function explainingFileErrors<T>(action: string, work: () => T): T {
   }
 }
 
-/** Whether the system said no, and no bug. */
+/** Whether `cause` is an operating system error rather than a bug. */
 export function isFileError(cause: unknown): cause is Error & { readonly code: unknown } {
   return cause instanceof Error && "code" in cause && /^E[A-Z0-9]+$/.test(String(cause.code));
 }
 
-/** The bytes of one file. Its owner closes it; once more does nothing. */
+/** Random access to one file. The owner must close it. Closing is idempotent. */
 export interface FileBytes {
   readonly size: number;
   /**
-   * Exactly `length` bytes, in a buffer that nobody else writes to; perhaps in `into`, where that is given. Throws
-   * {@link CorruptError} if there are fewer.
+   * Returns exactly `length` bytes in a buffer that the caller owns, which may be `into`. Throws {@link CorruptError}
+   * if the file is too short.
    */
   read(range: { readonly position: number; readonly length: number; readonly into?: Uint8Array }): Uint8Array;
   close(): void;
 }
 
-/** Opens a file to be read anywhere. Throws a `ProaError`: LOCAL_RESOURCE or DISK_FAILED. */
+/** Opens a file for random access. Throws a `ProaError`: LOCAL_RESOURCE or DISK_FAILED. */
 export function openFileBytes(path: string): FileBytes {
   const file = explainingFileErrors(`read ${path}`, () => openSync(path, "r"));
   let closed = false;
@@ -148,7 +148,7 @@ function readFully(file: number, { position, length, into }: Parameters<FileByte
   return bytes;
 }
 
-/** A rename is durable only when its directory is. Windows, where paths have backslashes, cannot open directories. */
+/** A rename is durable only after its directory is synced. Skipped on Windows, which cannot open directories. */
 export function syncDirectory(directory: string): void {
   if (sep === "\\") return;
   const handle = openSync(directory, "r");

@@ -1,6 +1,7 @@
 /**
- * The log of a node that runs: goes on while its disk syncs, where that takes long. A small write on a quick disk is waited for: the way to
- * another thread and back costs as much as the disk. What comes while the disk is busy becomes the next transaction.
+ * Group commit for the Raft log. Slow syncs run in the background, and writes that arrive meanwhile form the next
+ * transaction. A small write on a fast disk is synced inline, because the round trip to another thread costs as much as
+ * the sync.
  */
 import { join } from "node:path";
 import type { EntryId, GroupId, Index, LogReader, Membership, Persist, Restored } from "../raft/mod.ts";
@@ -10,33 +11,38 @@ import { databaseFile } from "./sqlite_database.ts";
 import type { NewGroup, Storage, StoredGroups } from "./storage.ts";
 import { changesDisk } from "./write_rules.ts";
 
-/** Larger writes are not waited for: they hold the commands of many clients, which have more to ask meanwhile. Bytes. */
+/**
+ * Larger writes are synced in the background: they come from many clients, which send more requests meanwhile. Bytes.
+ */
 const quickBytesMax = 2048;
-/** A disk that takes longer, in milliseconds, is not waited for. */
+/** If the average sync takes longer than this, all syncs run in the background. Milliseconds. */
 const quickMsMax = 2;
-/** How much of the time that a sync takes is learned from each. */
+/** The weight of each sample in the moving average of the sync latency. */
 const learned = 1 / 8;
 
-/** What waits for a busy disk is written in bites of about this size: a node that has fallen behind would else hear of nothing for long. Bytes. */
+/**
+ * The approximate size limit of a transaction. Without it, a node with a large backlog would confirm no write for a
+ * long time. Bytes.
+ */
 const transactionBytesMax = 1024 * 1024;
 
-/** What SQLite of macOS does for a sync is more than what the runtimes do: there it syncs for itself. */
+/** On macOS, SQLite's sync is stronger than that of the runtimes, so SQLite syncs the files itself. */
 const canSyncApart = process.platform !== "darwin";
 
 export class GroupCommitStorage implements Storage {
   onSynced: (elapsedMs: number) => void = () => undefined;
   private readonly log: FileSync;
   private readonly database: FileSync;
-  /** Taken, and not written: the disk is busy. */
+  /** Writes that are queued while the disk is busy. */
   private waiting: Persist[] = [];
   /** Whether a file is being synced, or {@link checkpointIsDue}. */
   private isBusy = false;
   private checkpointIsDue = false;
-  /** How long a sync takes on the way. Milliseconds. */
+  /** The moving average of the sync latency. Milliseconds. */
   private syncMs = 0;
   private closed = false;
 
-  /** Owns `store`, which nobody else may write to. `directory` is where it lies. */
+  /** Takes ownership of `store` and must be its only writer. `directory` contains its files. */
   constructor(
     private readonly store: SqliteStorage,
     directory: string,
@@ -101,7 +107,7 @@ export class GroupCommitStorage implements Storage {
     this.goOn();
   }
 
-  /** Waits until all that was taken is durable, and confirms it. */
+  /** Blocks until all accepted writes are durable, and confirms them. */
   flush(): void {
     while (this.isBusy) {
       if (this.checkpointIsDue) this.checkpoint();
@@ -110,7 +116,7 @@ export class GroupCommitStorage implements Storage {
     }
   }
 
-  /** Lets go of the directory, after a {@link flush}. Throws what the flush throws, and lets go then, too. */
+  /** Calls {@link flush} and releases the directory, even if the flush throws. */
   close(): void {
     if (this.closed) return;
     try {
@@ -134,7 +140,7 @@ export class GroupCommitStorage implements Storage {
     }
   }
 
-  /** The next transaction: in order, at least one write, and about {@link transactionBytesMax}. */
+  /** Dequeues the next transaction: at least one write, in order, up to about {@link transactionBytesMax}. */
   private takeWaiting(): readonly Persist[] {
     let bytes = 0;
     const end = this.waiting.findIndex((write) => (bytes += bytesOf(write)) >= transactionBytesMax);
@@ -169,12 +175,12 @@ export class GroupCommitStorage implements Storage {
   private onDurable(writes: readonly Persist[], changed: boolean): void {
     this.checkpointIsDue = this.isBusy = changed && this.store.checkpointIsDue();
     this.store.confirm(writes);
-    // After the turn in which the node hears of that: nobody waits for a checkpoint.
+    // Deferred until the node has processed the confirmations, so that no client waits for the checkpoint.
     if (this.checkpointIsDue) setImmediate(() => this.checkpoint());
   }
 
   private checkpoint(): void {
-    if (!this.checkpointIsDue) return; // a flush was faster
+    if (!this.checkpointIsDue) return; // a flush has already run it
     this.checkpointIsDue = this.isBusy = false;
     this.store.checkpoint({ syncs: !canSyncApart });
     if (canSyncApart) this.syncApart(this.database, () => undefined);

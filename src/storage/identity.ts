@@ -1,7 +1,7 @@
 /**
- * `identity.json`: whose data directory this is, and which one. Written once, before the node promises anything, and never
- * changed, so that no node ever speaks for another or for another cluster (rule M13), or for itself in an earlier life
- * that was on another disk (rule P13).
+ * `identity.json` records the cluster, the node and the number of a data directory. It is written once, before the node
+ * votes or acknowledges anything, and never changes. It prevents a node from acting as another node or in another
+ * cluster (rule M13), or as an earlier incarnation of itself that used another disk (rule P13).
  */
 import { randomBytes } from "node:crypto";
 import { existsSync } from "node:fs";
@@ -12,25 +12,25 @@ import type { DirectoryNumber, NodeId } from "../raft/mod.ts";
 import { readTextFile, replaceFileDurably } from "./files.ts";
 
 export interface Owner {
-  /** 32 hexadecimal digits, the same on every node of the cluster and on no other's. */
+  /** 32 hexadecimal digits, shared by all nodes of the cluster and unique to it. */
   readonly clusterId: string;
-  /** The name that people gave the cluster. */
+  /** The cluster name chosen by the operator. */
   readonly cluster: string;
   readonly nodeId: NodeId;
 }
 
 export interface Identity extends Owner {
-  /** Drawn when the directory was made. 0 in one that a proa made that did not number them, until it is opened. */
+  /** Chosen at random when the directory is created. 0 in a directory from an older build, until it is opened. */
   readonly directoryNumber: DirectoryNumber;
 }
 
 export const identityFile = "identity.json";
 
-/** A greater number in a file means that a newer program wrote it. */
+/** A higher number in a file means that a newer build wrote it. */
 const format = 2;
-/** The one that knew no numbers of directories. */
+/** The format without directory numbers. */
 const formatWithoutNumber = 1;
-/** So many that no two directories ever share one by chance. */
+/** Large enough to make a collision between two directories negligible. */
 const numberBytes = 6;
 
 /** The identity in `directory`, null if there is none. Throws DATA_CORRUPT, or DATA_FOREIGN for a newer format. */
@@ -39,7 +39,7 @@ export function readIdentity(directory: string): Identity | null {
   return text === null ? null : decodeIdentity(directory, text);
 }
 
-/** Whether there is one, whole or not. */
+/** Whether the identity file exists, even if it is corrupt. */
 export function hasIdentity(directory: string): boolean {
   return existsSync(join(directory, identityFile));
 }
@@ -77,7 +77,7 @@ export function refuseForeign(directory: string, found: Owner, expected: Owner):
   );
 }
 
-/** Reads what {@link encodeIdentity} wrote, now or in an earlier format. Throws as {@link readIdentity} does. */
+/** Decodes the current or an earlier format of {@link encodeIdentity}. Throws like {@link readIdentity}. */
 export function decodeIdentity(directory: string, text: string): Identity {
   const object = parseObject(text);
   if (typeof object?.["format"] === "number" && object["format"] > format) {

@@ -1,7 +1,7 @@
 /**
- * A data directory as it lies on disk, for tools: what can be read is shown, what cannot is named, and nothing is ever
- * written there. SQLite changes what it opens (it moves its write-ahead log into the database), so it gets a copy. While
- * a node runs no copy is a moment of the log, and the directory is refused.
+ * Read-only access to a data directory for offline tools. Returns the readable data and reports the rest. Works on a
+ * copy, because SQLite modifies a database when it opens it (it checkpoints the write-ahead log). The directory of a
+ * running node is refused, because a copy of it would be inconsistent.
  */
 import { constants, copyFileSync, existsSync, mkdtempSync, rmSync } from "node:fs";
 import { join } from "node:path";
@@ -27,15 +27,15 @@ import {
 import { databaseFile, upgradeTables } from "./sqlite_database.ts";
 import { damagedWalFrame } from "./wal_scan.ts";
 
-/** One place of the log: the entry, or why there is none that can be believed. */
+/** One index of the log: the entry, or the reason why there is no valid entry. */
 export type InspectedEntry =
   | { readonly index: Index; readonly entry: Entry }
   | { readonly index: Index; readonly entry: null; readonly problem: string };
 
 export interface InspectedLocation extends DirectoryLocation {
-  /** Where the copy may lie while it is looked at: a directory for temporary files. */
+  /** The directory for the temporary copy. */
   readonly scratch: string;
-  /** Whether the caller holds the lock on the directory; default: it is taken while the log is copied. */
+  /** Whether the caller holds the directory lock. By default, the lock is taken while the log is copied. */
   readonly isLocked?: boolean;
 }
 
@@ -53,7 +53,7 @@ export function inspectDirectory<T>(location: InspectedLocation, look: (log: Sto
   const copy = mkdtempSync(join(scratch, "proa-log-"));
   try {
     copyLog(location, copy);
-    const damagedFrame = damagedWalFrame(join(copy, `${databaseFile}-wal`)); // SQLite passes over it in silence
+    const damagedFrame = damagedWalFrame(join(copy, `${databaseFile}-wal`)); // SQLite ignores such a frame
     const database = runtime.openSqlite(join(copy, databaseFile));
     try {
       upgradeTables(database);
@@ -90,9 +90,9 @@ function copyLog({ runtime, directory, isLocked = false }: InspectedLocation, co
   }
 }
 
-/** What a database holds, without believing it. */
+/** The contents of a database that may be corrupt. */
 export class StoredLog {
-  /** The first frame of the write-ahead log that has rotted: what follows it is not here. Null if there is none. */
+  /** The first corrupt frame of the write-ahead log; null if there is none. Data after that frame is not visible. */
   readonly damagedFrame: number | null;
   private readonly directory: string;
 
@@ -104,7 +104,7 @@ export class StoredLog {
     this.damagedFrame = copy.damagedFrame;
   }
 
-  /** What SQLite itself finds wrong with its file; empty if nothing is. */
+  /** The problems that SQLite's own integrity check finds; empty if there are none. */
   damages(): readonly string[] {
     const rows = this.rows("PRAGMA integrity_check(10)");
     return rows.flatMap((row) => {
@@ -113,32 +113,32 @@ export class StoredLog {
     });
   }
 
-  /** The identity of the node that the file was written for; null if it says nothing. */
+  /** The identity of the node that the file was written for; null if none is recorded. */
   get owner(): string | null {
     const value = this.first("SELECT value FROM meta WHERE name = 'owner'")?.["value"];
     return typeof value === "string" ? value : null;
   }
 
-  /** The groups that have state or entries, but for those that were dropped. */
+  /** The groups that have state or entries, except dropped groups. */
   get groups(): readonly GroupId[] {
     const rows = this.rows("SELECT group_id AS id FROM groups UNION SELECT group_id FROM entries ORDER BY id");
     const leftOver = leftOverIn(this.first(selectLeftOver));
     return rows.map((row) => Number(row["id"])).filter((group) => !leftOver.includes(group));
   }
 
-  /** The state of a group; null if it has none. Throws {@link CorruptError} when it is damaged. */
+  /** The state of a group; null if it has none. Throws {@link CorruptError} if it is corrupt. */
   state(group: GroupId): GroupRow | null {
     const row = this.first("SELECT * FROM groups WHERE group_id = ?", group);
     return row === null ? null : decodeGroup(group, row);
   }
 
-  /** Where the log must begin and end, as far as anything on disk tells. */
+  /** The expected first and last index of the log, according to the data on disk. */
   bounds(group: GroupId): { readonly first: Index; readonly last: Index } {
     let row: GroupRow | null = null;
     try {
       row = this.state(group);
     } catch (error) {
-      if (!(error instanceof CorruptError)) throw error; // then only the entries tell
+      if (!(error instanceof CorruptError)) throw error; // fall back to the entries
     }
     const first = this.end(group, selectFirst) ?? 1;
     const last = this.end(group, selectLast) ?? 0;
@@ -148,7 +148,7 @@ export class StoredLog {
     };
   }
 
-  /** The newest entry that was noted as committed; null if no note names one that is here. */
+  /** The newest entry that was noted as committed; null if no note matches a stored entry. */
   committed(group: GroupId): EntryId | null {
     const { last } = this.bounds(group);
     const note = last === 0 ? null : this.first(selectNote, placeOf(group, last))?.["committed"];
@@ -165,7 +165,7 @@ export class StoredLog {
     return this.batch(group, { from: index, to: index })[0]?.entry?.term === term;
   }
 
-  /** Null where there is no entry, or none that can be read: then {@link damages} tells why. */
+  /** Null if there is no entry, or no readable one. In the latter case, {@link damages} reports the cause. */
   private end(group: GroupId, sql: string): Index | null {
     try {
       return indexIn(this.first(sql, ...placesOf(group)));
@@ -175,7 +175,7 @@ export class StoredLog {
     }
   }
 
-  /** Every place from `from` to `to`, both included. */
+  /** Yields a result for every index from `from` to `to`, inclusive. */
   *entries(group: GroupId, range: { readonly from: Index; readonly to: Index }): Iterable<InspectedEntry> {
     for (let from = range.from; from <= range.to; from += batchMax) {
       yield* this.batch(group, { from, to: Math.min(range.to, from + batchMax - 1) });
@@ -191,7 +191,7 @@ export class StoredLog {
     } catch (error) {
       if (!(error instanceof SqliteError)) throw error;
       if (from === to) return [{ index: from, entry: null, problem: error.message }];
-      // Which of them is it?
+      // Read the entries one at a time to find the corrupt one.
       return Array.from({ length: to - from + 1 }, (_, at) =>
         this.batch(group, { from: from + at, to: from + at }),
       ).flat();

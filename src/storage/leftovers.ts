@@ -1,13 +1,14 @@
 /**
- * What dropped groups leave in the database: their entries. To delete a long log takes as long as to write it, and the node would stand still
- * meanwhile. So a drop only notes whose entries are left over, and these go piece by piece; after a start the note says what remains.
+ * Deletes the entries of dropped groups incrementally. Deleting a long log takes as long as writing it and would block
+ * the node. So a drop only records which groups have leftover entries, and the entries are deleted in batches. After a
+ * restart, deletion resumes from that record.
  */
 import type { GroupId } from "../raft/mod.ts";
 import type { SqliteDatabase, SqliteRow } from "../runtime/runtime.ts";
 import type { NewGroup } from "./storage.ts";
 import { deleteEntries, placeOf, placesOf } from "./rows.ts";
 
-/** What one piece deletes: a few milliseconds of work. */
+/** The limits of one batch: a few milliseconds of work. */
 const pieceEntriesMax = 512;
 const pieceBytesMax = 1024 * 1024;
 
@@ -16,7 +17,7 @@ const selectLengths = `
 
 export const selectLeftOver = "SELECT value FROM meta WHERE name = 'left_over'";
 
-/** The groups that {@link selectLeftOver} gave. */
+/** Decodes the result of {@link selectLeftOver}. */
 export function leftOverIn(row: SqliteRow | null): readonly GroupId[] {
   const text = String(row?.["value"] ?? "");
   return text === "" ? [] : text.split(" ").map(Number);
@@ -31,17 +32,17 @@ export class Leftovers {
     return this.list.length === 0;
   }
 
-  /** Within a transaction, that which forgets all else of the groups. */
+  /** Must run in the transaction that deletes the remaining state of the groups. */
   add(groups: readonly GroupId[]): void {
     this.note([...this.list, ...groups]);
   }
 
-  /** Groups that are new to this store must not find what an earlier one of the same id has left. */
+  /** A new group must not see the entries of an earlier group with the same id. */
   deleteAllOf(groups: readonly NewGroup[]): void {
     while (groups.some(({ group }) => this.list.includes(group))) this.deletePiece();
   }
 
-  /** In a transaction of its own. */
+  /** Deletes one batch in its own transaction. */
   deletePiece(): void {
     this.database.exec("BEGIN IMMEDIATE");
     this.deleteFirst();

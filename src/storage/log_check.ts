@@ -1,4 +1,7 @@
-/** Judges a data directory by every rule that a node relies on when it starts (rules P3, P11 and P12). Changes nothing and stops at nothing. */
+/**
+ * Checks a data directory against every rule that a starting node relies on (rules P3, P11 and P12). Changes nothing,
+ * and continues after finding a problem.
+ */
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { CorruptError, ProaError } from "../lib/errors.ts";
@@ -9,7 +12,7 @@ import { databaseFile } from "./sqlite_database.ts";
 import { openSnapshotFiles } from "./snapshot_files.ts";
 import { damagedWalFrame } from "./wal_scan.ts";
 
-/** What is whole in one group. */
+/** The intact data of one group. */
 export interface CheckedGroup {
   readonly group: GroupId;
   readonly term: Term | null;
@@ -23,19 +26,19 @@ export interface CheckedGroup {
 export interface LogReport {
   readonly groups: readonly CheckedGroup[];
   readonly snapshots: number;
-  /** One line for each thing that is wrong; empty when a node may start on it. */
+  /** One line per problem; empty if a node can start on the directory. */
   readonly problems: readonly string[];
 }
 
-/** More problems than this say no more than that there are many. */
+/** The maximum number of problems to report. */
 const problemsMax = 100;
 
-/** Where snapshots lie in a data directory. */
+/** The subdirectory of a data directory that holds the snapshots. */
 const snapshotDirectory = "snapshots";
 
 /**
- * Reads all of the directory. `payloadProblem` says what is wrong with what an entry carries, or null. Throws as
- * {@link inspectDirectory}.
+ * Reads the whole directory. `payloadProblem` validates an entry's payload and returns the problem, or null. Throws
+ * like {@link inspectDirectory}.
  */
 export function checkDirectory(
   location: InspectedLocation,
@@ -120,7 +123,7 @@ function mayVoteFor({ voters, outgoing, learners, retired }: Membership, id: num
   return voters.length === 0 || [voters, outgoing, learners, retired].some((ids) => ids.includes(id));
 }
 
-/** How many snapshots there are. */
+/** Verifies the snapshots and returns their number. */
 function checkSnapshots(directory: string, problems: string[]): number {
   const path = join(directory, snapshotDirectory);
   if (!existsSync(path)) return 0;

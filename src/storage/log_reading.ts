@@ -1,9 +1,9 @@
-/** What every store does when it reads its log: prove it whole, name the damage, end a range at its limit. Knows no disk. */
+/** Log reading shared by all stores: validation, corruption errors and size limits. Does no I/O. */
 import { CorruptError } from "../lib/errors.ts";
 import { release } from "../lib/release.ts";
 import type { Entry, EntryId, GroupId, HardState } from "../raft/mod.ts";
 
-/** What must hold before the first entry and beyond the last. */
+/** The stored state that the entries are validated against. */
 export interface LogFrame {
   readonly group: GroupId;
   readonly compacted: EntryId;
@@ -11,9 +11,9 @@ export interface LogFrame {
 }
 
 /**
- * Reads `entries` once, front to back, and keeps none but the configurations: they must follow the compacted one without a gap, in terms that
- * never fall and never exceed the stored term (rule P3). Returns where they end, their terms as runs, and the configurations. Throws
- * {@link CorruptError} naming the first index that breaks a rule.
+ * Reads `entries` once, in order, and retains only the configurations. The entries must follow the compacted entry
+ * without a gap, and their terms must never decrease or exceed the stored term (rule P3). Returns the last entry, the
+ * runs of terms, and the configurations. Throws {@link CorruptError} with the first index that breaks a rule.
  */
 export function checkLog(
   frame: LogFrame,
@@ -36,7 +36,7 @@ export function checkLog(
   return { last, termRuns, memberships };
 }
 
-/** Frees the commands of each of `copies` when the next is asked for: a long log is then checked in the same few blocks of memory. */
+/** Frees each entry's payload when the next entry is requested, so that checking a long log reuses the same memory. */
 export function* releasing(copies: Iterable<Entry>): Iterable<Entry> {
   for (const entry of copies) {
     yield entry;
@@ -44,7 +44,7 @@ export function* releasing(copies: Iterable<Entry>): Iterable<Entry> {
   }
 }
 
-/** The first of `entries`, as many as `bytesMax` bytes of payload allow, but at least one. */
+/** The longest prefix of `entries` with at most `bytesMax` bytes of payload, but at least one entry. */
 export function takeEntries(entries: Iterable<Entry>, bytesMax: number): readonly Entry[] {
   const taken: Entry[] = [];
   let bytes = 0;
@@ -56,7 +56,7 @@ export function takeEntries(entries: Iterable<Entry>, bytesMax: number): readonl
   return taken;
 }
 
-/** The error that names a damaged entry. */
+/** The error for a corrupt entry. */
 export function damagedEntry(group: GroupId, index: number, reason: string, cause?: unknown): CorruptError {
   return new CorruptError(`entry ${index} of group ${group}: ${reason}`, cause === undefined ? undefined : { cause });
 }

@@ -1,6 +1,6 @@
 /**
- * The storage port in memory, for the simulator and for tests: a disk whose writes complete when they are told to, and
- * that loses the others when the power fails. Deterministic; keeps nothing beyond the process.
+ * In-memory storage for the simulator and for tests. The caller decides when writes complete, and a simulated power
+ * failure loses the pending writes. Deterministic.
  */
 import { assert } from "../lib/assert.ts";
 import { entryChecksum } from "../lib/checksum.ts";
@@ -22,43 +22,43 @@ import { checkLog, damagedEntry, takeEntries } from "./log_reading.ts";
 import type { NewGroup, Storage, StoredGroups } from "./storage.ts";
 import { assertBootstrap, positionAfter, type Position } from "./write_rules.ts";
 
-/** What is durable of one group. Entries are shared with whoever wrote them: nobody changes them. */
+/** The durable state of one group. Entries are shared with the writer and must not be modified. */
 interface DurableGroup {
   hardState: HardState;
   boot: number;
-  /** That at `compacted`. */
+  /** The configuration at `compacted`. */
   membership: Membership;
   compacted: EntryId;
   snapshot: EntryId;
   /** Invariant: `entries[i].index === compacted.index + 1 + i`. */
   entries: Entry[];
-  /** What the newest entries took along as committed. */
+  /** The commit note that was stored with the newest entries. */
   committed: EntryId | null;
-  /** What was noted since and never synced, the newest last; before it what the last power cut left of earlier notes. */
+  /** The unsynced commit notes, oldest first, beginning with any note that survived the last power failure. */
   notes: EntryId[];
 }
 
-/** What was accepted for one group, durable or not: the next write is judged by it. */
+/** The accepted state of one group, including pending writes. The next write is validated against it. */
 interface AcceptedGroup {
   position: Position;
-  /** Invariant: `terms[i]` is the term of the entry i + 1 behind the compacted one. */
+  /** Invariant: `terms[i]` is the term of the entry at `compacted.index + 1 + i`. */
   terms: Term[];
 }
 
-/** Groups that are to be forgotten. */
+/** A pending request to drop groups. */
 interface Drop {
   readonly groups: readonly GroupId[];
   readonly at: Index;
   readonly done: () => void;
 }
 
-/** What a power cut leaves of what was not synced. */
+/** Which unsynced data survives a power failure. */
 export interface CrashOptions {
   readonly unconfirmed?: number;
   readonly noteLeft?: (notes: readonly EntryId[]) => EntryId | null;
 }
 
-/** Where a log begins that was never compacted. */
+/** The start of a log that was never compacted. */
 const start: EntryId = { index: 0, term: 0 };
 const checksumBytes = 4;
 
@@ -73,12 +73,12 @@ export class MemoryStorage implements Storage {
   private confirming = false;
   private usable = true;
 
-  /** With `autoComplete` a write is durable when `persist` returns; without, once {@link completeOne} came to it. */
+  /** With `autoComplete`, a write is durable when `persist` returns. Otherwise, {@link completeOne} completes it. */
   constructor(options: { readonly autoComplete?: boolean } = {}) {
     this.autoComplete = options.autoComplete ?? false;
   }
 
-  /** Calls of `persist` that {@link completeOne} has not come to. */
+  /** The number of `persist` calls that {@link completeOne} has not completed. */
   get pendingCount(): number {
     return this.pending.length;
   }
@@ -184,9 +184,9 @@ export class MemoryStorage implements Storage {
   }
 
   /**
-   * Cuts the power: this storage is dead, and what was durable comes back as another one. The oldest `unconfirmed`
-   * pending calls (0 unless told) reached the disk although their completion is never reported. Notes are not synced, so any
-   * one may be the last that did: `noteLeft` chooses it, or null for none; left out, it is the newest.
+   * Simulates a power failure: disables this storage and returns a new one with the durable data. The oldest
+   * `unconfirmed` pending calls (default 0) reach the disk without being confirmed. Commit notes are not synced, so any
+   * of them may be the last to survive. `noteLeft` selects that note, or null for none; the default is the newest.
    */
   crash(options: CrashOptions = {}): MemoryStorage {
     assert(this.usable, "this storage is closed or lost its power");
@@ -202,13 +202,13 @@ export class MemoryStorage implements Storage {
     return restarted;
   }
 
-  /** The entries of `group` that are durable: how many, and the one before the first. */
+  /** The number of durable entries of `group`, and the entry before the first. */
   stored(group: GroupId): { readonly compacted: EntryId; readonly count: number } {
     const { entries, compacted } = this.durable.get(group) ?? { entries: [], compacted: start };
     return { compacted, count: entries.length };
   }
 
-  /** Flips bit `bit` of what is stored of entry `index`, its checksum in front: as a disk rots, unnoticed until it is read. */
+  /** Flips bit `bit` of the stored entry `index`, counting from its checksum. The corruption is detected on read. */
   damage(group: GroupId, { index, bit }: { readonly index: Index; readonly bit: number }): void {
     const { entries, compacted } = this.durable.get(group) ?? { entries: [], compacted: start };
     const position = index - compacted.index - 1;
@@ -274,7 +274,7 @@ function termAt(group: AcceptedGroup, index: Index): Term {
   return term;
 }
 
-/** Payloads are shared, so a bug elsewhere could have changed one: it is found here, as damage on a disk would be. */
+/** Payloads are shared, so a bug elsewhere could modify one. The checksum detects that like disk corruption. */
 function* verified(group: GroupId, entries: Iterable<Entry>): Iterable<Entry> {
   for (const entry of entries) {
     if (entryChecksum(entry) !== entry.checksum) throw damagedEntry(group, entry.index, "checksum mismatch");

@@ -1,4 +1,4 @@
-/** Snapshots in memory, for the simulator and for tests: the same bytes as in files, on a disk that can crash and rot. */
+/** In-memory snapshots for the simulator and for tests. Uses the file format, and simulates crashes and corruption. */
 import { assert } from "../lib/assert.ts";
 import { ByteWriter } from "../lib/byte_writer.ts";
 import { CorruptError } from "../lib/errors.ts";
@@ -17,9 +17,9 @@ import {
 } from "./snapshots.ts";
 
 export class MemorySnapshots implements SnapshotStore {
-  /** The committed files. A file is never written to but by {@link damage}. */
+  /** The committed files. Only {@link damage} modifies them. */
   private readonly files = new Map<string, Uint8Array>();
-  /** Removed since the directory was last synced, which each commit does. */
+  /** The files removed since the last directory sync. Each commit syncs the directory. */
   private readonly removed = new Map<string, Uint8Array>();
   private usable = true;
 
@@ -63,8 +63,8 @@ export class MemorySnapshots implements SnapshotStore {
   }
 
   /**
-   * Cuts the power: this store and its writers are dead, and what was committed comes back as another one. Removals are not
-   * synced: a removed snapshot comes back, too, where `returns` says so.
+   * Simulates a power failure: disables this store and its writers, and returns a new store with the committed
+   * snapshots. Removals are not synced, so a removed snapshot reappears if `returns` is true for it.
    */
   crash(returns: (name: string) => boolean = () => false): MemorySnapshots {
     this.assertUsable();
@@ -75,12 +75,12 @@ export class MemorySnapshots implements SnapshotStore {
     return restarted;
   }
 
-  /** How long the file of a snapshot is. */
+  /** The size of a snapshot's file. */
   fileBytes(name: string): number {
     return this.file(name).length;
   }
 
-  /** Inverts the lowest bit at `offset` of the file, as a rotten disk would: whoever reads it from now on finds it so. */
+  /** Simulates disk corruption: flips the lowest bit at `offset` of the file for all later reads. */
   damage(name: string, offset: number): void {
     const rotten = this.file(name).slice();
     assert(offset < rotten.length, "the offset is outside the file");

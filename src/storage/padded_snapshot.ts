@@ -1,6 +1,6 @@
 /**
- * A saved snapshot as tools of etcd keep it: they take a file for whole when its length is a multiple of 512 bytes, and 32 more for a
- * digest of all before it.
+ * Pads a saved snapshot for etcd's tools. They accept a file as complete if its length is a multiple of 512 bytes,
+ * plus 32 bytes for a digest of the preceding data.
  *
  *     file      saved snapshot (saved_snapshot.ts), zeros, u32 magic, u32 length from the end of the saved snapshot on, SHA-256 of everything before it
  */

@@ -16,7 +16,7 @@ export interface Quarantine {
 
 export const quarantineFile = "quarantine.json";
 
-/** Null if the node is not quarantined. A damaged file still quarantines the node. */
+/** Null if the node is not quarantined. A corrupt file still quarantines the node. */
 export function readQuarantine(directory: string, node: NodeId): Quarantine | null {
   const text = readTextFile(join(directory, quarantineFile));
   if (text === null) return null;

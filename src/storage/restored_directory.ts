@@ -1,6 +1,7 @@
 /**
- * Makes the data directory of a node whose log begins with a snapshot of another cluster. `identity.json` comes last: without
- * it no node starts on a directory that has a group, so one that was left half done is never taken for a node of anything.
+ * Creates the data directory of a node whose log begins with a snapshot of another cluster. `identity.json` is written
+ * last. No node starts on a directory that has a group but no identity, so an interrupted restore is never mistaken for
+ * a complete one.
  */
 import { chownSync, existsSync, rmSync, statSync } from "node:fs";
 import { join } from "node:path";
@@ -17,24 +18,24 @@ import { quarantineFile } from "./quarantine.ts";
 
 export interface Restoring extends RestoredGroup {
   readonly owner: Owner;
-  /** Groups besides this one. */
+  /** Additional groups to restore. */
   readonly others?: readonly RestoredGroup[];
 }
 
 export interface RestoredGroup {
   readonly group: GroupId;
-  /** Where the snapshot was taken: there the log of the new node begins. */
+  /** The log position of the snapshot, where the new node's log begins. */
   readonly index: Index;
   readonly term: Term;
-  /** Who belongs to the new cluster. */
+  /** The members of the new cluster. */
   readonly membership: Membership;
-  /** Hands the image over, slice by slice. What it throws undoes everything. */
+  /** Supplies the snapshot data in slices. If it throws, the restore is rolled back. */
   readonly copyImage: (append: (slice: Uint8Array) => void) => void;
 }
 
 /**
- * Makes the directory, which must be empty or missing, and durable when this returns. Throws a `ProaError`: DATA_FOREIGN,
- * LOCAL_RESOURCE or DISK_FAILED; then the directory is as it was.
+ * Creates the directory, which must be empty or missing. The result is durable on return. Throws a `ProaError` and
+ * leaves the directory unchanged: DATA_FOREIGN, LOCAL_RESOURCE or DISK_FAILED.
  */
 export function createRestoredDirectory({ runtime, directory }: DirectoryLocation, restoring: Restoring): void {
   const existed = existsSync(directory);
@@ -54,7 +55,7 @@ export function createRestoredDirectory({ runtime, directory }: DirectoryLocatio
 
 /** Whether an entry of a data directory belongs to the log, the snapshots or the identity. */
 export function isStoreFile(name: string): boolean {
-  if (name === quarantineFile) return true; // it condemns these files, not the files that replace them
+  if (name === quarantineFile) return true; // it applies to these files, not to their replacements
   return name === snapshotsDirectory || name.startsWith(databaseFile) || name.startsWith(identityFile);
 }
 

@@ -1,4 +1,4 @@
-/** The rows of `raft.db` and back: what is read is believed only if its checksum holds. */
+/** Encodes and decodes the rows of `raft.db`. A row is accepted only if its checksum matches. */
 import { assert } from "../lib/assert.ts";
 import { crc32, entryChecksum } from "../lib/checksum.ts";
 import { CorruptError } from "../lib/errors.ts";
@@ -6,7 +6,7 @@ import type { Entry, EntryId, EntryKind, GroupId, HardState, Index, Membership }
 import type { SqliteParameter, SqliteRow, SqliteValue } from "../runtime/runtime.ts";
 import { damagedEntry } from "./log_reading.ts";
 
-/** All that a group has promised, and its configuration. Has a checksum, because a damaged vote would be a second one. */
+/** The hard state and configuration of a group. Checksummed, because a corrupt vote could allow a second vote. */
 export interface GroupRow {
   readonly group: GroupId;
   readonly hardState: HardState;
@@ -15,7 +15,7 @@ export interface GroupRow {
   readonly membership: Membership;
   readonly compacted: EntryId;
   readonly snapshot: EntryId;
-  /** The log reaches at least to here: if it does not, it has lost entries. Lags behind, for it is not written each time. */
+  /** A lower bound of the last index: a shorter log has lost entries. It lags, because not every write updates it. */
   readonly lastIndexMin: Index;
 }
 
@@ -27,13 +27,16 @@ export const replaceGroup = `
      last_index_min, checksum)
   VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)`;
 
-/** More than a group has in its life, at a million a second for half a year: those of group 0, which come first. */
+/** The row keys reserved for group 0, which come first: enough for a million entries per second for half a year. */
 const placesOfFirst = 2 ** 44;
-/** The same for any other group, at ten thousand a second for three years. So there are places for eight million groups, the removed ones included. */
+/**
+ * The row keys reserved for each other group: enough for 10,000 entries per second for three years. This allows eight
+ * million groups, including removed ones.
+ */
 const placesOfOther = 2 ** 40;
 const groupMax = 2 ** 23 - 2 ** 4;
 
-/** Where an entry is found. */
+/** The row key (column `place`) of an entry. */
 export function placeOf(group: GroupId, index: Index): number | bigint {
   assert(index < (group === 0 ? placesOfFirst : placesOfOther), "no place for so many entries in a group");
   assert(group <= groupMax, "no place for so many groups");
@@ -43,22 +46,22 @@ export function placeOf(group: GroupId, index: Index): number | bigint {
   return BigInt(placesOfFirst) + BigInt(group - 1) * BigInt(placesOfOther) + BigInt(index);
 }
 
-/** The same in SQL, of the columns `group_id` and `idx`. */
+/** {@link placeOf} as an SQL expression over the columns `group_id` and `idx`. */
 export const placeInSql = `
   CASE group_id WHEN 0 THEN idx ELSE ${placesOfFirst} + (group_id - 1) * ${placesOfOther} + idx END`;
 
-/** By places, both included. */
+/** Selects an inclusive range of row keys. */
 export const selectEntries = `
   SELECT idx, term, kind, checksum, payload FROM entries WHERE place BETWEEN ? AND ? ORDER BY place`;
 
-/** The note that an entry took along: null in one that was written without. */
+/** The commit note stored with an entry; null if it was written without one. */
 export const selectNote = "SELECT committed FROM entries WHERE place = ?";
 
-/** The first entry between two places, and the last. */
+/** The first and the last entry in a range of row keys. */
 export const selectFirst = "SELECT idx FROM entries WHERE place BETWEEN ? AND ? ORDER BY place LIMIT 1";
 export const selectLast = "SELECT idx FROM entries WHERE place BETWEEN ? AND ? ORDER BY place DESC LIMIT 1";
 
-/** The index of what {@link selectFirst} or {@link selectLast} gave; null for no entry. */
+/** The index in a result of {@link selectFirst} or {@link selectLast}; null if there is no entry. */
 export function indexIn(row: SqliteRow | null): Index | null {
   const index = row?.["idx"];
   return typeof index === "number" ? index : null;
@@ -69,7 +72,7 @@ export function placesOf(group: GroupId): readonly [number | bigint, number | bi
   return [placeOf(group, 0), placeOf(group, (group === 0 ? placesOfFirst : placesOfOther) - 1)];
 }
 
-/** Between two places, both included. */
+/** Deletes an inclusive range of row keys. */
 export const deleteEntries = "DELETE FROM entries WHERE place BETWEEN ? AND ?";
 
 export const insertEntry = `
@@ -85,7 +88,7 @@ export function encodeGroup(row: GroupRow): readonly SqliteValue[] {
   return [...cells, cellsChecksum(cells)];
 }
 
-/** What {@link selectGroup} gave. Throws {@link CorruptError} unless every cell is as it was written. */
+/** Decodes a result of {@link selectGroup}. Throws {@link CorruptError} if any column is corrupt. */
 export function decodeGroup(group: GroupId, row: SqliteRow): GroupRow {
   const { term, vote, boot, membership, checksum } = row;
   const { compacted_index, compacted_term, snapshot_index, snapshot_term, last_index_min } = row;
@@ -96,20 +99,23 @@ export function decodeGroup(group: GroupId, row: SqliteRow): GroupRow {
     group,
     hardState: { term: integer(term), vote: vote === null ? null : integer(vote) },
     boot: integer(boot),
-    membership: { ...olderMembership, ...(JSON.parse(String(membership)) as Membership) }, // our own text, as the checksum proves
+    membership: { ...olderMembership, ...(JSON.parse(String(membership)) as Membership) }, // verified by the checksum
     compacted: { index: integer(compacted_index), term: integer(compacted_term) },
     snapshot: { index: integer(snapshot_index), term: integer(snapshot_term) },
     lastIndexMin: integer(last_index_min),
   };
 }
 
-/** The parameters of {@link insertEntry}. `note` is what `encodeNote` made. */
+/** The parameters of {@link insertEntry}. `note` is the output of `encodeNote`. */
 export function encodeEntry(group: GroupId, entry: Entry, note: string | null): readonly SqliteParameter[] {
   const { index, term, kind, checksum, payload } = entry;
   return [placeOf(group, index), group, index, term, kind, checksum, payload, note];
 }
 
-/** The row of {@link selectEntries} where `index` must be. Throws {@link CorruptError} naming it if anything is wrong. */
+/**
+ * Decodes the row of {@link selectEntries} that should hold `index`. Throws {@link CorruptError} with that index if the
+ * row is missing or invalid.
+ */
 export function decodeEntry(group: GroupId, index: Index, row: SqliteRow | undefined): Entry {
   if (row?.["idx"] !== index) throw damagedEntry(group, index, "missing");
   const { term, kind, checksum, payload } = row;
@@ -125,7 +131,7 @@ function isEntryKind(value: SqliteValue | undefined): value is EntryKind {
   return value === "commands" || value === "noop" || value === "membership";
 }
 
-/** What the text of a configuration lacks that was written before directories had numbers. */
+/** Defaults for configurations that were written before directories had numbers. */
 export const olderMembership: Pick<Membership, "directories"> = { directories: [] };
 
 const utf8 = new TextEncoder();

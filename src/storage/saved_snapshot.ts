@@ -1,6 +1,6 @@
 /**
- * A snapshot that leaves its cluster: one file that says where it comes from and proves that it is whole. Written as a stream,
- * by a node that serves meanwhile; read from a file, without believing a byte of it.
+ * A snapshot exported from a cluster: one file that records its origin and ends with a digest. A node writes it as a
+ * stream while it keeps serving. The reader treats the file as untrusted input.
  *
  *     file      head, a snapshot (snapshot_format.ts), digest
  *     head      u32 magic, u32 format, u32 length, facts as JSON, u32 CRC-32 of the head up to here
@@ -17,7 +17,7 @@ import { SnapshotDecoder } from "./snapshot_decoder.ts";
 import { SnapshotEncoder } from "./snapshot_encoder.ts";
 import { snapshotName, type SnapshotId, type SnapshotMeta } from "./snapshots.ts";
 
-/** What the head of a saved snapshot tells. */
+/** The metadata in the header of a saved snapshot. */
 export interface SavedFacts extends SnapshotId {
   readonly clusterId: string;
   readonly cluster: string;
@@ -25,7 +25,7 @@ export interface SavedFacts extends SnapshotId {
   readonly nodeId: number;
   readonly revision: number;
   readonly keys: number;
-  /** ISO 8601, as the clock of that node had it. */
+  /** ISO 8601, by the clock of that node. */
   readonly savedAt: string;
   /** The version of proa that wrote it. */
   readonly version: string;
@@ -39,19 +39,19 @@ export interface SavedFacts extends SnapshotId {
 
 /** "prsv". */
 const magic = 0x70727376;
-/** A greater number in a file means that a newer program wrote it. */
+/** A higher number in a file means that a newer build wrote it. */
 const format = 1;
 const fixedHeadBytes = 3 * 4;
-/** More than any head needs, so that a damaged length is not believed. */
+/** Larger than any valid header. Rejects a corrupt length field. */
 const factsBytesMax = 4096;
 /** The length of the digest, which ends the file. */
 export const digestBytes = 32;
-/** How much is read at once to make the digest. */
+/** The read size for computing the digest. */
 const readBytes = 1024 * 1024;
 
 const utf8 = new TextEncoder();
 
-/** Turns an image that arrives in slices into the bytes of a file. */
+/** Encodes snapshot data that arrives in slices as a saved snapshot file. */
 export class SavedSnapshotEncoder {
   private readonly hash = createHash("sha256");
   private readonly encoder: SnapshotEncoder;
@@ -82,12 +82,15 @@ export class SavedSnapshotEncoder {
   }
 }
 
-/** A saved snapshot, read from wherever it lies. */
+/** Reads a saved snapshot. */
 export class SavedSnapshot {
   readonly facts: SavedFacts;
   private readonly decoder: SnapshotDecoder;
 
-  /** Closes `file` when it is closed itself, or when it cannot be made. Reads both ends of it. Throws {@link CorruptError}. */
+  /**
+   * Reads both ends of `file`, and takes ownership of it: closes it on `close` or on failure. Throws
+   * {@link CorruptError}.
+   */
   constructor(private readonly file: FileBytes) {
     this.file = file = withoutPadding(file);
     try {
@@ -110,18 +113,20 @@ export class SavedSnapshot {
     return this.file.size;
   }
 
-  /** Of the image. */
+  /** The size of the snapshot data. */
   get bytes(): number {
     return this.decoder.bytes;
   }
 
-  /** Reads everything once, and returns the digest in hexadecimal digits: no other snapshot has it. Throws {@link CorruptError}. */
+  /**
+   * Verifies the whole file and returns its digest in hexadecimal, which identifies it. Throws {@link CorruptError}.
+   */
   verify(): string {
-    this.decoder.verify(); // first, because it says where the damage is
+    this.decoder.verify(); // first, because its error locates the corruption
     return verifyDigest(this.file);
   }
 
-  /** The bytes of the image, as {@link SnapshotDecoder.readAll} has them. */
+  /** Reads the snapshot data. See {@link SnapshotDecoder.readAll}. */
   readAll(take: (piece: Uint8Array) => void): void {
     this.decoder.readAll(take);
   }
@@ -143,10 +148,10 @@ export function verifyDigest(file: FileBytes): string {
   return digest;
 }
 
-/** Checks a file that arrives in pieces against its digest, which ends it. Constant in memory. */
+/** Verifies a streamed file against its trailing digest, in constant memory. */
 export class DigestCheck {
   private readonly hash: Hash = createHash("sha256");
-  /** The end of what came: perhaps the digest. */
+  /** The last bytes received, which may be the digest. */
   private tail = new Uint8Array(0);
 
   update(bytes: Uint8Array): void {
@@ -156,7 +161,7 @@ export class DigestCheck {
     this.tail = new Uint8Array(joined.subarray(known));
   }
 
-  /** Whether what came was a whole file. To be asked once, in the end. */
+  /** Whether the received file is complete and intact. Call it once, after the last piece. */
   isWhole(): boolean {
     return Buffer.from(this.tail).equals(this.hash.digest());
   }
@@ -173,7 +178,7 @@ function encodeHead(facts: SavedFacts): Uint8Array {
   return writer.take();
 }
 
-/** The facts, and how many bytes the head has. */
+/** The metadata and the size of the header. */
 function readHead(file: FileBytes): { readonly facts: SavedFacts; readonly bytes: number } {
   const fixed = new ByteReader(file.read({ position: 0, length: Math.min(fixedHeadBytes, file.size) }));
   if (fixed.remaining < fixedHeadBytes || fixed.u32() !== magic) throw new CorruptError("it is not a proa backup");
@@ -187,10 +192,10 @@ function readHead(file: FileBytes): { readonly facts: SavedFacts; readonly bytes
   const checksum = new ByteReader(head.subarray(bytes - 4)).u32();
   if (checksum !== crc32(head.subarray(0, bytes - 4))) throw new CorruptError("head: checksum mismatch");
   const text = new TextDecoder().decode(head.subarray(fixedHeadBytes, bytes - 4));
-  return { facts: JSON.parse(text) as SavedFacts, bytes }; // our own text, as the checksum proves
+  return { facts: JSON.parse(text) as SavedFacts, bytes }; // verified by the checksum
 }
 
-/** What is between the head and the digest. */
+/** The part of the file between the header and the digest. */
 function inner(file: FileBytes, headBytes: number): FileBytes {
   return {
     size: file.size - headBytes - digestBytes,

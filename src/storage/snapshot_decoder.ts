@@ -1,4 +1,4 @@
-/** Reads a snapshot file wherever it is kept, from any offset, and believes no byte of it without its checksum. */
+/** Reads a snapshot file from any offset, and verifies the checksum of every byte that it returns. */
 import { assert } from "../lib/assert.ts";
 import { ByteReader } from "../lib/byte_reader.ts";
 import { CorruptError } from "../lib/errors.ts";
@@ -20,10 +20,10 @@ import { snapshotName, type SnapshotMeta, type SnapshotReader } from "./snapshot
 export class SnapshotDecoder implements SnapshotReader {
   private readonly header: SnapshotHeader;
   private readonly end: SnapshotEnd;
-  /** The chunk that was read last: transfers ask for parts of it, one after the other. */
+  /** Caches the last chunk, because transfers read a chunk in several consecutive parts. */
   private latest: { readonly number: number; readonly bytes: Uint8Array } | null = null;
 
-  /** Closes `file` when it is closed itself, or when it cannot be made. Throws {@link CorruptError}. */
+  /** Takes ownership of `file`: closes it on `close` or on failure. Throws {@link CorruptError}. */
   constructor(
     private readonly name: string,
     private readonly file: FileBytes,
@@ -54,7 +54,7 @@ export class SnapshotDecoder implements SnapshotReader {
     return this.chunk(Math.floor(offset / chunkBytes) + 1).subarray(start, start + bytesMax);
   }
 
-  /** Uses the same memory for each piece: a long image would else leave as much behind for the collector. */
+  /** Reuses one buffer for all pieces, so that a large snapshot creates no garbage. */
   readAll(take: (piece: Uint8Array) => void): void {
     const into = new Uint8Array(Math.min(chunkHeaderBytes + this.header.chunkBytes, this.file.size));
     for (let number = 1; number <= this.end.chunkCount; number++) {
@@ -62,7 +62,7 @@ export class SnapshotDecoder implements SnapshotReader {
     }
   }
 
-  /** Reads everything once. Throws {@link CorruptError} at the first damage. */
+  /** Reads the whole file. Throws {@link CorruptError} at the first corruption. */
   verify(): void {
     let checksum = 0;
     let number = 0;
@@ -119,7 +119,7 @@ export class SnapshotDecoder implements SnapshotReader {
     return bytes;
   }
 
-  /** Names the snapshot and the part of it in whatever damage `read` finds. */
+  /** Adds the snapshot's name and `part` to any corruption error that `read` throws. */
   private inPart<T>(part: string, read: () => T): T {
     try {
       return read();

@@ -1,4 +1,4 @@
-/** Turns an image that arrives in slices of any size into the bytes of a snapshot file. Knows no disk. */
+/** Encodes snapshot data that arrives in slices of any size as a snapshot file. Does no I/O. */
 import { assert } from "../lib/assert.ts";
 import {
   chunkBytesDefault,
@@ -10,11 +10,11 @@ import {
 } from "./snapshot_format.ts";
 import type { SnapshotMeta } from "./snapshots.ts";
 
-/** Room for an image so small that it needs no whole chunk. */
+/** The initial buffer size, which avoids allocating a whole chunk for a small snapshot. */
 const roomBytesFirst = 4096;
 
 export class SnapshotEncoder {
-  /** The chunk being filled, behind room for its header. Grows to the size of a whole chunk. */
+  /** The chunk being filled, preceded by space for its header. Grows to the size of a whole chunk. */
   private chunk = new Uint8Array(chunkHeaderBytes + roomBytesFirst);
   private readonly headerChecksum: number;
   private filled = 0;
@@ -32,7 +32,7 @@ export class SnapshotEncoder {
     write(bytes);
   }
 
-  /** Bytes of the image so far. */
+  /** The bytes of snapshot data appended so far. */
   get bytes(): number {
     return this.total;
   }
@@ -55,7 +55,7 @@ export class SnapshotEncoder {
     this.write(encodeEnd({ checksum: this.headerChecksum }, { bytes: total, chunkCount, chunksChecksum }));
   }
 
-  /** For `bytes` of one chunk, those that are there already included. */
+  /** Grows the buffer to hold `bytes` of one chunk, including the bytes that it already holds. */
   private makeRoom(bytes: number): void {
     const room = this.chunk.length - chunkHeaderBytes;
     if (bytes <= room) return;

@@ -1,6 +1,6 @@
 /**
- * Snapshots as files in one directory. A snapshot is written beside its place under another name and moved there when it is
- * whole and durable, so that a file under a snapshot's name was whole once: if it is not now, it has rotted (rule P10).
+ * Stores snapshots as files in one directory. A snapshot is written under a temporary name and renamed when it is
+ * complete and durable. So an invalid file under a snapshot's name is corrupt, never unfinished (rule P10).
  */
 import {
   close,
@@ -39,13 +39,13 @@ import {
   type SnapshotWriter,
 } from "./snapshots.ts";
 
-/** Written bytes after which they are brought to the disk: at once in the end, they would hold up a turn, and every commit of the log. */
+/** Sync after this many bytes. A single sync at the end would block the event loop and every log commit. */
 const unsyncedBytesMax = 1024 * 1024;
 
 /** The blocks of a larger file are freed in the background. Bytes. */
 const quickUnlinkBytesMax = 32 * 1024 * 1024;
 
-/** Opens the snapshots in `directory`, making it if it is missing. Nobody else may write there. */
+/** Opens the snapshots in `directory`, creating it if necessary. The store must be the only writer. */
 export function openSnapshotFiles(directory: string): SnapshotStore {
   explainingFileErrors(`open ${directory}`, () => createDirectory(directory));
   return new SnapshotFiles(directory);
@@ -54,9 +54,12 @@ export function openSnapshotFiles(directory: string): SnapshotStore {
 class SnapshotFiles implements SnapshotStore {
   /** The names of the files that are being written now. */
   private readonly unfinished = new Set<string>();
-  /** Tells the files of several writers of one snapshot apart. */
+  /** A counter that gives concurrent writers of one snapshot different file names. */
   private created = 0;
-  /** The files that there may be of each group: a node with a thousand groups asks for each when it starts. Null before the first question. */
+  /**
+   * Caches the files that may exist for each group, because a starting node queries each of possibly a thousand groups.
+   * Null before the first query.
+   */
   private known: Map<GroupId, Set<string>> | null = null;
 
   constructor(private readonly directory: string) {}
@@ -123,7 +126,7 @@ class SnapshotFiles implements SnapshotStore {
     else known.add(name);
   }
 
-  /** Need not be durable: what comes back after a power cut is removed again. */
+  /** Need not be durable: a file that reappears after a power failure is removed again. */
   private removeFile(name: string): void {
     explainingFileErrors(`remove ${join(this.directory, name)}`, () => unlink(join(this.directory, name)));
   }
@@ -134,7 +137,7 @@ class SnapshotFiles implements SnapshotStore {
   }
 }
 
-/** What follows the name of a snapshot while it is written. */
+/** The suffix of a snapshot's temporary file. */
 const temporaryEnd = /\.\d+\.tmp$/;
 
 class FileWriter implements SnapshotWriter {

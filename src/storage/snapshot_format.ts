@@ -1,7 +1,7 @@
 /**
- * The bytes of a snapshot file, wherever it is kept. The image is cut into chunks of one size, so that a chunk is found
- * without reading those before it, and the same image makes the same file however it arrived. Each checksum starts from
- * those before it, so a chunk of another place or another snapshot is damage too.
+ * The format of a snapshot file. The data is split into chunks of a fixed size, so a chunk can be located without
+ * reading earlier chunks, and the same data always produces the same file. Each checksum is seeded with earlier ones,
+ * so a chunk from another position or another snapshot is detected as corruption.
  *
  *     file      header, chunks, end
  *     header    u32 magic, u32 format, u32 chunkBytes, u32 metaLength, meta as JSON, u32 CRC-32 of the header up to here
@@ -16,7 +16,7 @@ import { CorruptError } from "../lib/errors.ts";
 import { olderMembership } from "./rows.ts";
 import type { SnapshotMeta } from "./snapshots.ts";
 
-/** Big enough that seeking and system calls do not count, small enough for one turn. */
+/** Large enough to amortise seeks and system calls, and small enough for one iteration of the event loop. */
 export const chunkBytesDefault = 256 * 1024;
 
 export const fixedHeaderBytes = 4 * 4;
@@ -25,14 +25,14 @@ export const endBytes = 8 + 3 * 4;
 
 /** "prsn". */
 const magic = 0x7072736e;
-/** A greater number in a file means that a newer program wrote it. */
+/** A higher number in a file means that a newer build wrote it. */
 const format = 1;
 
-/** What the rest of the file is read by. */
+/** The decoded header, which is needed to read the rest of the file. */
 export interface SnapshotHeader {
   readonly meta: SnapshotMeta;
   readonly chunkBytes: number;
-  /** Of the header itself. */
+  /** The size of the header. */
   readonly bytes: number;
   readonly checksum: number;
 }
@@ -45,7 +45,7 @@ export interface SnapshotEnd {
 
 const utf8 = new TextEncoder();
 
-/** The bytes of a header, and their checksum, which everything behind them rests on. */
+/** Encodes a header. Its checksum seeds the checksums in the rest of the file. */
 export function encodeHeader(meta: SnapshotMeta, chunkBytes: number): { bytes: Uint8Array; checksum: number } {
   const { group, index, term, membership } = meta;
   const text = utf8.encode(JSON.stringify({ group, index, term, membership }));
@@ -60,7 +60,7 @@ export function encodeHeader(meta: SnapshotMeta, chunkBytes: number): { bytes: U
   return { bytes: writer.take(), checksum };
 }
 
-/** The length of the header that begins with `fixed`. Throws {@link CorruptError} when it is none. */
+/** The length of the header that begins with `fixed`. Throws {@link CorruptError} if it is not a valid header. */
 export function headerBytes(fixed: Uint8Array): number {
   const reader = new ByteReader(fixed);
   if (reader.u32() !== magic) throw new CorruptError("not a snapshot");
@@ -76,7 +76,7 @@ export function decodeHeader(header: Uint8Array): SnapshotHeader {
   const checksum = crc32(header.subarray(0, header.length - 4));
   if (new ByteReader(header.subarray(header.length - 4)).u32() !== checksum)
     throw new CorruptError("checksum mismatch");
-  const meta = JSON.parse(new TextDecoder().decode(text)) as SnapshotMeta; // our own text, as the checksum proves
+  const meta = JSON.parse(new TextDecoder().decode(text)) as SnapshotMeta; // verified by the checksum
   const membership = { ...olderMembership, ...meta.membership };
   return {
     meta: { ...meta, membership },
@@ -91,7 +91,7 @@ export function chunkChecksum(header: { readonly checksum: number }, number: num
   return crc32(bytes, crc32(encodeU32(number), header.checksum));
 }
 
-/** The checksum over the checksums of all chunks, after one chunk more; it starts from 0. */
+/** Adds one chunk's checksum to the running checksum over all chunks, which starts at 0. */
 export function continuedChecksum(chunksChecksum: number, checksum: number): number {
   return crc32(encodeU32(checksum), chunksChecksum);
 }
@@ -105,7 +105,7 @@ export function encodeEnd(header: { readonly checksum: number }, end: SnapshotEn
   return writer.take();
 }
 
-/** Reads exactly one end. Throws {@link CorruptError}. */
+/** Decodes the trailer, which must fill `bytes` exactly. Throws {@link CorruptError}. */
 export function decodeEnd(header: SnapshotHeader, bytes: Uint8Array): SnapshotEnd {
   const checksum = crc32(bytes.subarray(0, endBytes - 4), header.checksum);
   const reader = new ByteReader(bytes);

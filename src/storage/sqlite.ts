@@ -1,6 +1,6 @@
 /**
- * The storage port on SQLite: a row for each entry, one transaction and one sync for each turn. Keeps nothing of a log in
- * memory but where it ends. What it cannot write or trust ends it for good (rule P7).
+ * Storage on SQLite: one row per entry, and one transaction and sync per batch of writes. Keeps only the position of
+ * each log in memory. A write error or corruption makes the store permanently unusable (rule P7).
  */
 import { join } from "node:path";
 import { assert } from "../lib/assert.ts";
@@ -22,14 +22,14 @@ import { prepareAll, type Statements } from "./sqlite_statements.ts";
 import { ProaError } from "../lib/errors.ts";
 
 /**
- * How long the write-ahead log grows before it is copied into the database, in pages of 16 KiB. Copying stalls a turn:
- * 4 MiB for about 7 ms, 16 MiB for 25 ms; the throughput is the same.
+ * The size of the write-ahead log that triggers a checkpoint, in pages of 16 KiB. A checkpoint blocks the event loop:
+ * about 7 ms for 4 MiB, 25 ms for 16 MiB. The throughput is the same.
  */
 const walPagesMax = 256;
 
 /**
- * How many compacted entries a write deletes: for each entry that it adds, and besides. More than one for one, so that the
- * rows that wait to be deleted become fewer while the log grows; few, because each may cost the reading of many pages.
+ * How many compacted entries a write deletes: a number per appended entry, plus a constant. The ratio is above 1, so
+ * that the backlog shrinks while the log grows. It is small, because each deletion may read many pages.
  */
 const deletedForEach = 2;
 const deletedBesides = 2;
@@ -41,14 +41,14 @@ type SyncLevel = "full" | "normal" | "off";
 interface LoadedGroup {
   readonly group: GroupId;
   readonly boot: number;
-  /** That at the compacted entry. */
+  /** The configuration at the compacted entry. */
   membership: Membership;
   position: Position;
-  /** The first row that may be there: compacted entries are deleted little by little. */
+  /** The first row that may still exist. Compacted entries are deleted incrementally. */
   firstRow: Index;
-  /** What the row on disk says: see {@link GroupRow}. Of entries that have left the write-ahead log it knows. */
+  /** The value on disk: see {@link GroupRow}. It covers all checkpointed entries. */
   lastIndexMin: Index;
-  /** Whether the next write takes the row along for the sake of `lastIndexMin`. */
+  /** Whether the next write must also update the group's row, to advance `lastIndexMin`. */
   rowIsDue: boolean;
 }
 
@@ -78,9 +78,9 @@ export class SqliteStorage implements Storage {
   private readonly statements: Statements;
   private readonly entries: SqliteEntries;
   private readonly groups = new Map<GroupId, LoadedGroup>();
-  /** Whose store this is, once a group was loaded: notes count for nobody else. */
+  /** The owner of the store, set when a group is loaded. Commit notes are valid only for this owner. */
   private notesOwner: string | null = null;
-  /** Open from the first note on. */
+  /** Opened for the first commit note. */
   private commitFile: CommitFile | null = null;
   private readonly walGauge: WalGauge;
   private readonly leftovers: Leftovers;
@@ -110,12 +110,12 @@ export class SqliteStorage implements Storage {
     return typeof value === "string" ? value : null;
   }
 
-  /** Whether a group was ever loaded: only then can the store hold a promise. */
+  /** Whether a group was ever loaded. Only then can the store hold votes or entries. */
   get hasGroups(): boolean {
     return this.use("read", () => this.statements.selectAnyGroup.get()) !== null;
   }
 
-  /** Notes, durably, whose store this is. */
+  /** Durably records the owner of the store. */
   claim(owner: string): void {
     this.use("write to", () => {
       this.statements.replaceOwner.run(owner);
@@ -163,7 +163,7 @@ export class SqliteStorage implements Storage {
     return true;
   }
 
-  /** What is stored of a group, with one boot more, which is not written yet. */
+  /** The stored state of a group, with an incremented boot count that is not written yet. */
   private find({ group, bootstrap }: NewGroup): { readonly loaded: LoadedGroup; readonly restored: Restored } {
     assert(!this.groups.has(group), "a group is loaded once");
     assertBootstrap(bootstrap);
@@ -210,21 +210,22 @@ export class SqliteStorage implements Storage {
   }
 
   /**
-   * Does what {@link persist} does first. Without `syncs` nothing of it is durable, or may be confirmed, before the write-ahead log is synced;
-   * and nothing else may be written until then, or a power cut could leave a later write without an earlier one.
+   * The first step of {@link persist}. Without `syncs`, the writes are not durable and must not be confirmed until the
+   * write-ahead log is synced. Nothing else may be written until then, or a power failure could keep a later write and
+   * lose an earlier one.
    */
   write(writes: readonly Persist[], { syncs }: { readonly syncs: boolean }): void {
     this.assertTaking();
     this.use("write to", () => this.store(writes), syncs ? "full" : "normal");
   }
 
-  /** Whoever is told that a write is durable hears the end before it asks for more. */
+  /** Asserts that the store accepts writes: it is open, and the call does not come from an `onPersisted` callback. */
   assertTaking(): void {
     assert(!this.closed, "the storage is closed");
     assert(!this.confirming, "persist must not be called while writes are confirmed");
   }
 
-  /** `writes` are durable. */
+  /** Reports `writes` as durable. */
   confirm(writes: readonly Pick<Persist, "group" | "seq">[]): void {
     this.confirming = true;
     for (const { group, seq } of writes) this.onPersisted(group, seq);
@@ -232,9 +233,9 @@ export class SqliteStorage implements Storage {
   }
 
   /**
-   * Whether the write-ahead log is to be copied into the database. To be asked after each write. Entries that leave that log leave its
-   * checksums, so their row vouches for their number before they do: the next write takes it along, or, where a group writes nothing, the one
-   * after that finds it written for itself.
+   * Whether a checkpoint is due. Call it after each write. Checkpointed entries lose the protection of the write-ahead
+   * log's checksums, so each group's `lastIndexMin` must cover them first. The next write updates the row of each group
+   * that it touches, and the checkpoint then updates the rows of idle groups.
    */
   checkpointIsDue(): boolean {
     return this.use("read", () => {
@@ -247,8 +248,8 @@ export class SqliteStorage implements Storage {
   }
 
   /**
-   * Copies the write-ahead log into the database; all of it must be durable. Without `syncs` nothing may be written before the
-   * database is synced: the next write begins that log anew, from which a power cut could mend the database until then.
+   * Copies the write-ahead log, which must be durable, into the database. Without `syncs`, nothing may be written until
+   * the database is synced: the next write restarts the write-ahead log, which recovery needs until then.
    */
   checkpoint({ syncs }: { readonly syncs: boolean }): void {
     this.saveRows(this.staleGroups());
@@ -280,7 +281,7 @@ export class SqliteStorage implements Storage {
     });
   }
 
-  /** The file could not be synced: this store is of no use any more. Throws what says so. */
+  /** Marks the store as unusable after a failed sync, and throws the resulting error. */
   fail(cause: Error): never {
     return this.use("write to", () => {
       throw new SqliteError("SQLITE_IOERR", `disk I/O error (${cause.message})`, { cause });
@@ -330,13 +331,13 @@ export class SqliteStorage implements Storage {
     return { row, ...log, committed: newestCommitted({ compacted, ...log }, notes) };
   }
 
-  /** What the entry at `index` took along. */
+  /** The commit note stored with the entry at `index`. */
   private noteAt(group: GroupId, index: Index): EntryId | null {
     const note = this.statements.selectNote.get(placeOf(group, index))?.["committed"];
     return typeof note === "string" ? decodeNote(this.notesOwner, note) : null;
   }
 
-  /** 0 if there is none; why it cannot be told. */
+  /** The last stored index: 0 if there is no entry, or the error if it cannot be read. */
   private lastEntry(group: GroupId): Index | SqliteError {
     try {
       return this.indexOf("lastEntry", group) ?? 0;
@@ -362,7 +363,7 @@ export class SqliteStorage implements Storage {
     return this.entries.first(group, { from, to }, bytesMax);
   }
 
-  /** One transaction for all; none if there is nothing to write. */
+  /** Stores all writes in one transaction. Skips the transaction if there is nothing to write. */
   private store(writes: readonly Persist[]): void {
     const changes = writes.some(changesDisk);
     if (writes.some(({ compaction }) => compaction !== null)) this.database.flushDrive?.(); // the snapshot comes first
@@ -415,7 +416,7 @@ export class SqliteStorage implements Storage {
     this.statements.replaceGroup.run(...encodeGroup(row));
   }
 
-  /** In a transaction of its own. */
+  /** Writes the rows of `groups` in a separate transaction. */
   private saveRows(groups: readonly LoadedGroup[]): void {
     if (groups.length === 0) return;
     this.use("write to", () => {
@@ -430,7 +431,7 @@ export class SqliteStorage implements Storage {
     this.syncLevel = level;
   }
 
-  /** Those whose row does not know of all entries. */
+  /** The groups whose stored `lastIndexMin` does not cover all entries. */
   private staleGroups(): readonly LoadedGroup[] {
     return [...this.groups.values()].filter(({ lastIndexMin, position }) => lastIndexMin < position.last.index);
   }

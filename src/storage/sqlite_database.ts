@@ -1,7 +1,4 @@
-/**
- * The SQLite file of a data directory: how it is opened, what its tables are, and what its failures mean to an operator.
- * Knows no rule of Raft.
- */
+/** The SQLite file of a data directory: its settings, schema and error messages. Contains no Raft logic. */
 import { join } from "node:path";
 import { ProaError } from "../lib/errors.ts";
 import { SqliteError, type SqliteDatabase, type SqliteValue } from "../runtime/runtime.ts";
@@ -16,16 +13,16 @@ const pageBytes = 16384;
 /** A page in the write-ahead log, with its header. */
 export const walFrameBytes = 24 + pageBytes;
 
-/** The layout of the tables below. A greater number in a file means that a newer program wrote it. */
+/** The schema version. A higher number in a file means that a newer build wrote it. */
 const format = 3;
-/** The layout before it, in which a group and an index found a row by way of a tree of their own. */
+/** The previous schema, which looked up entries through a separate index on group and log index. */
 const formatWithIndex = 2;
 
 /**
- * What every promise to other nodes rests on (rule P9), in the order in which it must be set: nobody else may open the
- * file, each commit is synced (WAL with FULL), and checkpoints run when we say so, because SQLite keeps quiet about the
- * failures of those that it starts itself. Large pages suit large payloads. On macOS a sync reaches the drive's own memory only
- * with the two `fullfsync`; elsewhere they change nothing.
+ * The settings that durability depends on (rule P9), in the order in which they must be applied. The file is locked
+ * exclusively, and each commit is synced (WAL with FULL). Automatic checkpoints are off, because SQLite does not report
+ * their failures. Large pages suit large payloads. On macOS, the two `fullfsync` settings make a sync flush the drive's
+ * cache; elsewhere they have no effect.
  */
 const pragmas: readonly (readonly [name: string, value: string | number])[] = [
   ["locking_mode", "exclusive"],
@@ -39,8 +36,8 @@ const pragmas: readonly (readonly [name: string, value: string | number])[] = [
 ];
 
 /**
- * Found by `place` (see {@link placeOf}), which SQLite keeps no tree beside the table for: a small commit writes one page and not
- * two. Payloads come behind what is read with them, so that no such column lies behind their overflow pages.
+ * The key `place` (see {@link placeOf}) is the rowid and needs no separate index, so a small commit writes one page
+ * instead of two. The payload follows the columns that are read with it, so that they precede its overflow pages.
  */
 const entriesTable = `
   CREATE TABLE entries (
@@ -98,7 +95,7 @@ export function openDatabase({ runtime, directory }: DirectoryLocation): SqliteD
   }
 }
 
-/** SQLite's failure in words for the operator. Anything else is a bug, or explained already, and is returned as it is. */
+/** Converts an SQLite error to a `ProaError`. Any other error is a bug or already converted, and is returned as is. */
 export function diskError(action: string, cause: unknown): unknown {
   if (!(cause instanceof SqliteError)) return cause;
   const message = `Cannot ${action}: ${cause.message}`;
@@ -126,7 +123,7 @@ export function diskError(action: string, cause: unknown): unknown {
   }
 }
 
-/** What to do about a log that lost bytes it had promised to keep. */
+/** The hint for a log that has lost durable data. */
 const corruptHint =
   "the log of this node cannot be trusted any more: keep the directory, and replace the node by one with a new id " +
   "(proa cluster remove, then add). For details: proa log verify DIR. If the quorum is lost, save what can be " +
@@ -147,8 +144,8 @@ function configure(database: SqliteDatabase, directory: string): void {
 }
 
 /**
- * Gives each entry its place in a file of the layout before this one; leaves any other as it is. One transaction: a power cut
- * leaves the one layout or the other.
+ * Migrates a file with the previous schema to row keys, and adds the column for commit notes. The migration is one
+ * transaction, so a power failure leaves either the old or the new schema.
  */
 export function upgradeTables(database: SqliteDatabase): void {
   if (formatOf(database) === String(formatWithIndex)) giveEntriesPlaces(database);
@@ -166,7 +163,7 @@ function giveEntriesPlaces(database: SqliteDatabase): void {
     COMMIT;`);
 }
 
-/** The column for notes of what is committed. A proa that knows none of them leaves it empty, so the format stays. */
+/** Adds the column for commit notes. Older builds leave it empty, so the format number does not change. */
 function addNotes(database: SqliteDatabase): void {
   const table = database.prepare("SELECT sql FROM sqlite_schema WHERE name = 'entries'").get()?.["sql"];
   if (!String(table).includes("committed TEXT")) database.exec("ALTER TABLE entries ADD COLUMN committed TEXT");
@@ -176,7 +173,7 @@ function formatOf(database: SqliteDatabase): SqliteValue | undefined {
   return database.prepare("SELECT value FROM meta WHERE name = 'format'").get()?.["value"];
 }
 
-/** All tables come with one transaction: a file has the whole layout or none of it. */
+/** Creates all tables in one transaction, so a file has either the whole schema or no tables. */
 function prepareTables(database: SqliteDatabase, directory: string): void {
   const tables = database.prepare("SELECT count(*) AS count FROM sqlite_schema").get()?.["count"];
   if (tables === 0) {

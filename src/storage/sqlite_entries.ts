@@ -13,7 +13,7 @@ interface Span {
   readonly to: Index;
 }
 
-/** How much is read at once: enough that the cost of a query is not felt. */
+/** The batch size, large enough to amortise the cost of a query. */
 const batchBytesMax = 1024 * 1024;
 const batchEntriesMax = 256;
 
@@ -46,7 +46,7 @@ export class SqliteEntries {
       const row = this.statements.selectExceeding.get(placeOf(group, from), placeOf(group, to), bytesMax);
       return Math.min(to, (indexIn(row) ?? Infinity) - 1);
     } catch (error) {
-      if (error instanceof SqliteError && error.code === "SQLITE_CORRUPT") return to; // reading names the damaged entry
+      if (error instanceof SqliteError && error.code === "SQLITE_CORRUPT") return to; // reading names the corrupt entry
       throw error;
     }
   }
@@ -60,7 +60,7 @@ export class SqliteEntries {
     } catch (error) {
       if (!(error instanceof SqliteError) || error.code !== "SQLITE_CORRUPT") throw error;
       if (from === to) throw damagedEntry(group, from, error.message, error);
-      for (let index = from; index <= to; index++) this.readBatch(group, { from: index, to: index }); // which one is it?
+      for (let index = from; index <= to; index++) this.readBatch(group, { from: index, to: index }); // which entry?
       throw error;
     }
   }

@@ -11,7 +11,7 @@ import {
   selectNote,
 } from "./rows.ts";
 
-/** The first entry between two places at which the payloads exceed a number of bytes. Reads no payload. */
+/** The first entry in a range of row keys at which the total payload size exceeds a limit. Reads no payload. */
 const selectExceeding = `
   SELECT idx FROM (
     SELECT idx, sum(length(payload)) OVER (ORDER BY place ROWS UNBOUNDED PRECEDING) AS bytes

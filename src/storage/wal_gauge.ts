@@ -1,11 +1,14 @@
 /**
- * Tells when the write-ahead log is long enough to be copied into the database. Reads the file, because not every SQLite can be
- * asked for the length without copying at once: an older one takes `wal_checkpoint(NOOP)` for a checkpoint.
+ * Detects when the write-ahead log is long enough for a checkpoint. Reads the file directly, because older versions of
+ * SQLite treat `wal_checkpoint(NOOP)` as a real checkpoint.
  */
 import { closeSync, openSync, readSync } from "node:fs";
 
 const saltsBytes = 8;
-/** Where the salts of the log are, and those of a frame in its header: they agree if the frame was written since the log began anew. */
+/**
+ * The offsets of the salts in the log header and in a frame header. The salts match if the frame was written since the
+ * log was last restarted.
+ */
 const saltsInHeader = 16;
 const saltsInFrame = 8;
 
@@ -22,7 +25,7 @@ export class WalGauge {
     this.place = 32 + (frames - 1) * frameBytes + saltsInFrame;
   }
 
-  /** Whether the log has so many frames. To be asked after a write, when the file exists. */
+  /** Whether the log has reached the frame limit. Call it after a write, when the file exists. */
   isFull(): boolean {
     this.file ??= openSync(this.path, "r");
     if (readSync(this.file, this.found, 0, saltsBytes, this.place) < saltsBytes) return false;

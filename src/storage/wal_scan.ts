@@ -1,27 +1,27 @@
 /**
- * Looks for damage in SQLite's write-ahead log that SQLite itself passes over in silence: at the first bad frame it takes
- * the rest for the torn end of the last write and drops it, acknowledged entries included (rule P11). Reads only.
+ * Detects corruption in SQLite's write-ahead log that SQLite ignores. SQLite treats the first bad frame as a torn final
+ * write and discards everything after it, including acknowledged entries (rule P11). This module only reads.
  *
- * We write one transaction at a time and sync each, so only the last one can be torn, by any of its blocks. A bad frame is
- * rot if a later transaction was begun after its own: each checksum continues that of the frame before, so a frame that
- * continues a commit was written after that commit was on the disk. Frames after a torn transaction do not: they are left
- * over from larger transactions that earlier power cuts tore, and have the salts of the header all the same.
+ * proa writes and syncs one transaction at a time, so only the last transaction can be torn, in any of its blocks. A
+ * bad frame is corruption if a later transaction was started. Each checksum is chained to the previous frame, so a
+ * frame that chains to a commit frame was written after that commit was durable. Frames after a torn transaction do not
+ * chain: they remain from larger transactions torn by earlier power failures, although their salts match.
  *
- * The format (sqlite.org/fileformat.html, all integers big-endian): a header of 32 bytes (magic, version, page size,
- * sequence, two salts, two checksums), then frames: page number, size of the database if the frame commits (else 0), the
- * salts of the header, two checksums, the page. Frames with other salts are left over from before the file was rewound.
+ * The format (sqlite.org/fileformat.html, all integers big-endian) is a header of 32 bytes (magic, version, page size,
+ * sequence, two salts, two checksums), then frames: page number, size of the database if the frame commits (else 0),
+ * the salts of the header, two checksums, the page. Frames with other salts predate the last restart of the log.
  */
 import { existsSync, readFileSync } from "node:fs";
 
 const headerBytes = 32;
 const frameHeaderBytes = 24;
-/** The last bit is free: it tells whether checksums take the bytes as big-endian words. */
+/** The lowest bit varies: it is set if checksums read the bytes as big-endian words. */
 const magic = 0x377f0682;
 
 /** SQLite's running checksum: each frame continues the one before. */
 type Checksum = readonly [first: number, second: number];
 
-/** The number of the first frame that is damaged although it was whole once: from 1, 0 for the header, null if none is. */
+/** The number of the first corrupt (not merely torn) frame, from 1; 0 for the header; null if there is none. */
 export function damagedWalFrame(path: string): number | null {
   if (!existsSync(path)) return null;
   const bytes = readFileSync(path);
@@ -58,8 +58,9 @@ class Wal {
   }
 
   /**
-   * Whether a transaction was begun after that of `bad`, the first bad frame. The frame `before` it has one checksum, and its
-   * own bytes give the one `found`, which tells what followed if the stored one is what rotted.
+   * Whether a transaction was started after that of `bad`, the first bad frame. `before` is the checksum of the
+   * previous frame. `found` is computed from the bytes of `bad`, and is needed if the stored checksum itself is
+   * corrupt.
    */
   private wasFollowed(
     bad: number,
@@ -72,7 +73,7 @@ class Wal {
     return false;
   }
 
-  /** Whether the one thing wrong with `frame` is a flipped bit: the one that made it a commit. */
+  /** Whether `frame` was a commit frame whose only corruption is one flipped bit that cleared its commit field. */
   private lostItsCommit(frame: number, before: Checksum): boolean {
     if (this.commits(frame)) return false;
     const mark = this.start(frame) + 4;
@@ -84,12 +85,12 @@ class Wal {
     return false;
   }
 
-  /** Whether `frame` is the last one of its transaction, as far as its header can be believed. */
+  /** Whether the unverified header of `frame` marks it as the last frame of its transaction. */
   private commits(frame: number): boolean {
     return this.view.getUint32(this.start(frame) + 4) !== 0;
   }
 
-  /** Whether `frame` is whole and was written right after one with `checksum`. */
+  /** Whether `frame` is intact and directly follows a frame with `checksum`. */
   private continues(frame: number, checksum: Checksum): boolean {
     if (frame >= this.frameCount || !this.isCurrent(frame)) return false;
     return equal(this.after(frame, checksum), this.storedChecksum(frame));
@@ -116,7 +117,7 @@ class Wal {
     return [this.view.getUint32(offset), this.view.getUint32(offset + 4)];
   }
 
-  /** The checksum of `frame` where the one before it has `checksum`. */
+  /** Computes the checksum of `frame`, given the `checksum` of the previous frame. */
   private after(frame: number, checksum: Checksum): Checksum {
     const start = this.start(frame);
     const withHeader = this.continued(checksum, start, start + 8);

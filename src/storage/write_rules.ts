@@ -1,11 +1,11 @@
-/** The rules that every write to a log must obey, whatever it is stored in. Pure: looks at positions, never at a disk. */
+/** The invariants of log writes, shared by all stores. Pure functions over log positions. */
 import { assert } from "../lib/assert.ts";
 import { entryChecksum } from "../lib/checksum.ts";
 import type { Compaction, Entry, EntryId, HardState, Index, Membership, Persist, Term } from "../raft/mod.ts";
 
-/** Where the writes of one group have come to: all that the next one is judged by. */
+/** The state of a group after its latest write. The next write is validated against it. */
 export interface Position {
-  /** The latest write of this life; 0 before the first. */
+  /** The sequence number of the latest write in this incarnation; 0 before the first. */
   readonly seq: number;
   readonly hardState: HardState;
   readonly last: EntryId;
@@ -13,7 +13,10 @@ export interface Position {
   readonly snapshot: EntryId;
 }
 
-/** A new group has voters, or nobody at all where a node is to join one (rule M6: an empty set would agree to everything). */
+/**
+ * A new group has voters, or no members at all if the node is joining (rule M6: an empty set of voters would accept
+ * everything).
+ */
 export function assertBootstrap({ voters, outgoing, learners }: Membership): void {
   assert(voters.length > 0 || learners.length === 0, "a group must have a voter");
   assert(outgoing.length === 0, "a group does not begin in the middle of a change");
@@ -26,8 +29,8 @@ export function changesDisk(write: Persist): boolean {
 }
 
 /**
- * The position after `write`, which must be a legal successor: a gap, a term that falls or a second vote would break a
- * promise to other nodes, so any of them stops the process. `termAt` is asked for entries at or before the last one.
+ * The position after `write`. Asserts that the write is a legal successor: a gap, a decreasing term or a second vote
+ * would violate Raft's safety, and stops the process. `termAt` is called only for indexes up to the last entry.
  */
 export function positionAfter(position: Position, write: Persist, termAt: (index: Index) => Term): Position {
   assert(write.seq === position.seq + 1, "the writes of a group must be numbered without a gap");
@@ -51,7 +54,7 @@ function assertNoRegress(before: HardState, after: HardState): void {
   assert(after.term > before.term || before.vote === null || sameVote, "a vote is never changed inside its term");
 }
 
-/** The last entry once everything from `index` on is gone. */
+/** The last entry after truncating the log from `index`. */
 function lastBefore({ last, compacted }: Position, index: Index, termAt: (index: Index) => Term): EntryId {
   assert(index > compacted.index, "a truncation must not reach into the compacted prefix");
   assert(index <= last.index + 1, "a truncation must begin inside the log or right behind it");
@@ -60,7 +63,7 @@ function lastBefore({ last, compacted }: Position, index: Index, termAt: (index:
   return { index: index - 1, term: termAt(index - 1) };
 }
 
-/** The last entry once the beginning of the log is gone: the same, or the compacted one of a log that begins anew. */
+/** The last entry after a compaction: unchanged, or the compacted entry if the log restarts at a snapshot. */
 function lastBehind(
   { last, compacted, snapshot }: Position,
   compaction: Compaction,
