@@ -3,7 +3,7 @@ import type { ReplicaConfig } from "../replica/mod.ts";
 import type { NodeLimits } from "./options.ts";
 
 export interface NodeConfig extends ReplicaConfig {
-  /** Where it serves the API of etcd, as `host:port`; null or left out: nowhere. */
+  /** The address of the etcd API, as `host:port`. Null or omitted disables the API. */
   readonly etcd?: string | null;
   readonly limits: NodeLimits;
 }

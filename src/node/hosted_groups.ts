@@ -1,10 +1,10 @@
 /**
- * The groups of a node: that of `default`, and those of the spaces that its directory lists, which are founded, joined and dropped
- * while the node serves.
+ * The Raft groups of a node: `default`, and the spaces listed in its directory. Groups are created, joined and dropped
+ * while the node runs.
  *
- * A node must never found or join a group in which it has promised something that it has forgotten (rule G1). It forgets only what the
- * directory has removed, and notes by which entry of the directory's log that was. After a start it replays that log, and
- * follows the directory from that entry on: there the removal is known, and ids are never used again.
+ * A node must never create or join a group whose votes or entries it has discarded (rule G1). It discards only groups
+ * that the directory has removed, and records the log index of that removal. After a restart, it replays the log and
+ * follows the directory only from that index on. The removal is known by then, and ids are never reused.
  */
 import { EventLog } from "../events/mod.ts";
 import { assert } from "../lib/assert.ts";
@@ -25,19 +25,21 @@ import { Group, HostedGroup } from "../replica/mod.ts";
 import type { NodePorts } from "./ports.ts";
 import { StoreMachine } from "./store_machine.ts";
 
-/** That of `default`, which every node hosts, and in whose store the directory of the others stands. */
+/** The group of `default`. Every node hosts it, and its store holds the directory of the other spaces. */
 export const groupZero: GroupId = 0;
 
-/** How many events are kept of each space but `default`, of either sort: there may be thousands of spaces. */
+/** How many events of each category are kept per space other than `default`. There may be thousands of spaces. */
 const eventsOfSpaceMax = 128;
 
 /**
- * How long after its foundation a new group has its first election, begun by one founder in turn, so that leaders are spread from the
- * beginning: longer than the others take to hear of the space. Milliseconds.
+ * The delay between the creation of a group and its first election: long enough for the other nodes to learn of the
+ * space. The founding members take turns starting that election, which spreads the leaders. Milliseconds.
  */
 const firstElectionMs = 25;
 
-/** The pause between two pieces of what dropped groups leave on the disk: requests come first. Milliseconds. */
+/**
+ * The pause between batches when deleting the entries of dropped groups, so that requests take priority. Milliseconds.
+ */
 const deletePauseMs = 20;
 
 export interface HostedGroupsPorts extends Omit<NodePorts, "timeOfDay"> {
@@ -52,13 +54,13 @@ export interface HostedGroupsPorts extends Omit<NodePorts, "timeOfDay"> {
 export class HostedGroups {
   readonly zero: HostedGroup<StoreMachine>;
   private readonly groups = new Map<GroupId, HostedGroup<StoreMachine>>();
-  /** The entry of the directory's log by which this node dropped a group last. */
+  /** The index in the directory's log at which this node last dropped a group. */
   private droppedAt: Index;
   private cancelDeletion: () => void = () => undefined;
-  /** The directory as it was followed last. */
+  /** The directory that {@link follow} last processed. */
   private followed: Spaces | null = null;
 
-  /** Opens all that is stored. Throws what storage throws when its data cannot be trusted. */
+  /** Opens all stored groups. Propagates storage errors for corrupt data. */
   constructor(
     private readonly config: NodeConfig,
     private readonly ports: HostedGroupsPorts,
@@ -68,12 +70,12 @@ export class HostedGroups {
     this.droppedAt = stored.droppedAt;
     const others = stored.groups.filter((group) => group !== groupZero);
     for (const group of snapshots.groups())
-      if (group !== groupZero && !others.includes(group)) snapshots.removeAllBut(group, []); // the power was cut while it was dropped
+      if (group !== groupZero && !others.includes(group)) snapshots.removeAllBut(group, []); // interrupted drop
     this.zero = this.make(groupZero, storage.load(groupZero, config.bootstrap), ports.clock.now());
     this.groups.set(groupZero, this.zero);
     this.open(others.map((group) => ({ group, bootstrap: noMembership })));
     for (const group of others) this.of(group).group.raft.campaignInTurn();
-    this.deleteLeftovers(); // the power was cut before all was deleted
+    this.deleteLeftovers(); // a crash may have interrupted the deletion
   }
 
   get all(): Iterable<HostedGroup<StoreMachine>> {
@@ -90,7 +92,7 @@ export class HostedGroups {
     return hosted;
   }
 
-  /** The group that a message is for. A leader that has made this node a member of its group lets it join. */
+  /** The destination group of a message. This node joins a group when its leader first sends it a message. */
   for(message: Message, now: Millis): HostedGroup | null {
     const { group } = message;
     const hosted = group === groupZero ? this.zero : this.groups.get(group);
@@ -100,7 +102,7 @@ export class HostedGroups {
     return this.of(group);
   }
 
-  /** Founds and drops groups as the directory says. To be called when entries were applied. */
+  /** Creates and drops groups to match the directory. Call it after applying entries. */
   follow(): void {
     const { directory } = this;
     if (directory === this.followed || !this.mayFollow) return;
@@ -130,12 +132,12 @@ export class HostedGroups {
     return isRemoved || (outgoing.includes(id) && !voters.includes(id) && !learnersNext.includes(id));
   }
 
-  /** Whether the directory knows of every group that this node has dropped (rule G1). */
+  /** Whether the applied directory includes the removal of every group that this node has dropped (rule G1). */
   private get mayFollow(): boolean {
     return this.zero.group.machine.appliedIndex >= this.droppedAt;
   }
 
-  /** With one sync for all. */
+  /** Opens all of `groups` with one sync. */
   private open(groups: readonly NewGroup[], now = this.ports.clock.now()): void {
     if (groups.length === 0) return;
     const restored = this.ports.storage.loadAll(groups);
@@ -159,14 +161,14 @@ export class HostedGroups {
       onChange(group);
     }
     this.droppedAt = this.zero.group.machine.appliedIndex;
-    // A snapshot goes only when nothing can name it any more.
+    // Snapshots are deleted only after the drop is durable, when no stored state refers to them.
     storage.drop(groups, this.droppedAt, () => {
       for (const group of groups) snapshots.removeAllBut(group, []);
     });
     this.deleteLeftovers();
   }
 
-  /** Little by little, from now on. */
+  /** Starts deleting the entries of dropped groups in batches. */
   private deleteLeftovers(): void {
     const { clock, storage } = this.ports;
     this.cancelDeletion();
@@ -220,12 +222,12 @@ export class HostedGroups {
   }
 }
 
-/** Whether it can only come from a leader that counts its receiver among the members. */
+/** Whether only a leader that has the receiver in its configuration sends this kind of message. */
 function isFromLeader({ kind }: Message): boolean {
   return kind === "AppendEntries" || kind === "InstallSnapshot" || kind === "Heartbeat";
 }
 
-/** Names the space in each line, and keeps for debugging what is news in a cluster and none among a thousand. */
+/** Adds the space's name to each line, and lowers routine messages to debug level: there may be a thousand spaces. */
 function loggerOf(nameOf: () => string, logger: Logger): Logger {
   return {
     ...(logger.wantsDebug !== undefined && { wantsDebug: logger.wantsDebug }),

@@ -1,4 +1,4 @@
-/** What a leader proposes of its own accord: the compaction that the settings of the cluster ask for. */
+/** Automatic history compaction, which the leader proposes according to the cluster settings. */
 import type { StateMachine } from "../kv/mod.ts";
 import { ByteWriter } from "../lib/byte_writer.ts";
 import { writeCompact, levelOf } from "../wire/mod.ts";
@@ -9,11 +9,11 @@ import type { PageHolds } from "./page_holds.ts";
 export class Housekeeping {
   private readonly machine: StateMachine;
   private readonly propose: Propose;
-  /** What is being read page by page. */
+  /** The revisions of paged listings in progress. */
   private readonly holds: PageHolds;
-  /** Until when nothing is compacted, because an earlier leader may have been asked for pages. */
+  /** Compaction is postponed until this time, because clients may have started listings on an earlier leader. */
   private quietUntil: Millis = -Infinity;
-  /** Whether a compaction is under way. */
+  /** Whether a compaction is in flight. */
   private compacting = false;
 
   constructor(machine: StateMachine, ports: { readonly propose: Propose; readonly holds: PageHolds }) {
@@ -22,12 +22,12 @@ export class Housekeeping {
     this.holds = ports.holds;
   }
 
-  /** This node leads from now on. A store that holds nothing yet has no readers. */
+  /** Called when this node becomes leader. An empty store has no readers to wait for. */
   onLeadershipWon(quietUntil: Millis): void {
     this.quietUntil = this.machine.revision > 1 ? quietUntil : -Infinity;
   }
 
-  /** To be called by a leader that has committed in its term, after entries were applied. Costs next to nothing when there is nothing to do. */
+  /** Called after applying entries, on a leader that has committed in its term. Cheap when there is nothing to do. */
   run(now: Millis): void {
     if (this.compacting) return;
     const held = now < this.quietUntil ? 0 : this.holds.oldest(now);

@@ -1,12 +1,11 @@
 /**
- * Counts the time of leases by the monotonic clock of this node, and proposes what follows while it leads: that a lease is
- * over, and from time to time how much is left. Decides nothing: a lease ends when the log says so, which a leader that is
- * cut off cannot bring about.
+ * Tracks lease expiry with this node's monotonic clock. The leader proposes expirations, and periodic checkpoints of
+ * the remaining time. A lease ends only when its expiration commits, so a partitioned leader cannot end a lease.
  *
- * Every node counts, from where it applied the grant or the renewal. That is after the client sent it, so no client that
- * counts from there, with a clock as fast, believes in a lease that is over; and the next leader has counted already. Only
- * a node that was restarted, or lags far, begins with what the latest checkpoint says: that lengthens a lease by no more
- * than one {@link checkpointIntervalMs}, and by the time in which no node ran.
+ * Every node counts from the moment it applied the grant or renewal, which is after the client sent it. So a client
+ * that counts from its send time, at the same clock rate, never relies on an expired lease, and a new leader already
+ * knows the remaining time. Only a node that restarted or lags far behind starts from the latest checkpoint. That
+ * extends a lease by at most one {@link checkpointIntervalMs}, plus the time during which no node ran.
  *
  * Leases of the etcd API follow etcd instead. Clients cannot renew without a leader, so each new leader restarts such a
  * lease from its last renewal or checkpoint.
@@ -18,13 +17,13 @@ import type { Millis } from "../raft/mod.ts";
 import { type LeaseCheckpoint, writeLease } from "../wire/mod.ts";
 import type { Propose } from "../replica/mod.ts";
 
-/** How long after a renewal or checkpoint the next checkpoint is: half of the time to live, at most this. Milliseconds. */
+/** The maximum interval between checkpoints, which is otherwise half of the TTL. Milliseconds. */
 const checkpointIntervalMsMax = 5 * 60_000;
 
-/** How many leases one proposal is about, so that many that are over at once do not silence everything else. */
+/** The maximum number of leases per proposal, so that a mass expiry does not starve other requests. */
 const leasesPerProposalMax = 1000;
 
-/** The time of one lease since its latest renewal. Its `due` is the next checkpoint, or the end if that is earlier. */
+/** The timer of one lease since its latest renewal. `due` is the earlier of the next checkpoint and the expiry. */
 interface Timer extends Due {
   readonly id: number;
   readonly checkpointMs: Millis;
@@ -37,9 +36,9 @@ export class LeaseKeeper implements LeaseListener, LeaseClock {
   private readonly propose: Propose;
   private readonly now: () => Millis;
   private timers = new Map<number, Timer>();
-  /** The timers, but for those in the proposal that is under way. */
+  /** All timers except those in the in-flight proposal. */
   private readonly heap = new DeadlineHeap<Timer>();
-  /** Whether this node leads, so that what it counts is what counts. */
+  /** Whether this node is the leader, whose timers are authoritative. */
   private leading = false;
   private proposing = false;
 
@@ -50,7 +49,7 @@ export class LeaseKeeper implements LeaseListener, LeaseClock {
     machine.listenToLeases(this);
   }
 
-  /** Whether what is left of a lease is known here, and not only about. */
+  /** Whether this node's remaining times are authoritative rather than estimates. */
   get isLeading(): boolean {
     return this.leading;
   }
@@ -66,7 +65,7 @@ export class LeaseKeeper implements LeaseListener, LeaseClock {
     if (hasWon) for (const lease of this.machine.leases()) if (lease.restarts === true) this.onBegun(lease);
   }
 
-  /** When {@link run} has something to propose; Infinity while a proposal is under way, whose end is heard of. */
+  /** When {@link run} next has something to propose; Infinity while a proposal is in flight. */
   get deadline(): Millis {
     return this.leading && !this.proposing ? (this.heap.peek()?.due ?? Infinity) : Infinity;
   }
@@ -108,7 +107,7 @@ export class LeaseKeeper implements LeaseListener, LeaseClock {
     }
   }
 
-  /** Proposes what is due. To be called at the {@link deadline}, and in vain at any other time. */
+  /** Proposes due expirations and checkpoints. Call it at the {@link deadline}; earlier calls do nothing. */
   run(now: Millis): void {
     if (now < this.deadline) return;
     const taken = this.takeDue(now);
@@ -144,7 +143,10 @@ export class LeaseKeeper implements LeaseListener, LeaseClock {
     return taken;
   }
 
-  /** What became of a proposal is heard from the state machine; a lease that is still there is due again, perhaps at once. */
+  /**
+   * Reschedules the timers of a finished proposal. The state machine reports its effects. A lease that still exists
+   * becomes due again, possibly at once.
+   */
   private putBack(taken: readonly Timer[], proposedAt: Millis): void {
     for (const timer of taken) {
       if (this.timers.get(timer.id) !== timer) continue; // it ended, or was renewed
@@ -162,12 +164,12 @@ export class LeaseKeeper implements LeaseListener, LeaseClock {
   }
 }
 
-/** When something is to be proposed about a lease, of which the log knew at `knownAt` how much was left. */
+/** The time of the next proposal for a lease whose remaining time the log last recorded at `knownAt`. */
 function dueOf({ checkpointMs, endsAt }: Timer, knownAt: Millis): Millis {
   return Math.min(endsAt, knownAt + checkpointMs);
 }
 
-/** How long the leader counts before it writes to the log what is left of a time to live. Milliseconds. */
+/** The interval at which the leader writes a lease's remaining time to the log. Milliseconds. */
 export function checkpointIntervalMs(ttlMs: number): Millis {
   return Math.min(ttlMs / 2, checkpointIntervalMsMax);
 }

@@ -1,4 +1,4 @@
-/** What a node has counted and timed of one group, for `GET /metrics`; what describes its state is in status.ts. */
+/** The counters and timings of one group, for `GET /metrics`. For the node's state, see status.ts. */
 import type { StateMachine, StoreMemory } from "../kv/mod.ts";
 import type { Durations } from "../lib/duration_histogram.ts";
 import type { NodeId, RaftState } from "../raft/mod.ts";
@@ -16,14 +16,14 @@ export interface NodeMetrics {
   readonly peers: readonly PeerLoad[];
 }
 
-/** How much a group has to do and to keep in mind. */
+/** The load and memory use of a group. */
 export interface GroupLoad {
   /** Commands of clients that wait to be committed and applied. */
   readonly pendingWrites: number;
   readonly leases: number;
 }
 
-/** Puts them together: reads everything, changes nothing. */
+/** Collects the metrics without side effects. */
 export function nodeMetrics(node: {
   readonly counted: GroupMetrics;
   readonly syncs: Durations;

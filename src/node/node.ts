@@ -51,12 +51,12 @@ export class Node implements NodeService {
   private readonly keeper: SpaceKeeper;
   private readonly reconciler: SpaceReconciler;
   private readonly removals: Removals;
-  /** Whether there is or was another group than that of `default`. */
+  /** Whether the node hosts or has hosted a group other than `default`. */
   private hasSpaces = false;
-  /** The servers of the configuration that they were last asked for in: asked for with each pulse. */
+  /** Caches the servers of the most recent configuration, because every node heartbeat needs them. */
   private addresses: {
     readonly membership: Membership | null;
-    /** Those of the options, which can change. */
+    /** The servers from the options. Their addresses can change at run time. */
     readonly given: readonly Server[];
     readonly servers: readonly Server[];
   } = { membership: null, given: [], servers: [] };
@@ -67,7 +67,7 @@ export class Node implements NodeService {
   private announced: { readonly rules: Rules; readonly records: Records; readonly level: number } | null = null;
   private stopped = false;
 
-  /** Loads the logs and takes part from the next turn on. Throws what storage throws when its data cannot be trusted. */
+  /** Loads the logs and joins consensus on the next turn. Propagates storage errors for corrupt data. */
   constructor(options: NodeConfig, ports: NodePorts) {
     assertLimits(options.limits);
     const { storage, transport, clock } = ports;
@@ -354,12 +354,12 @@ export class Node implements NodeService {
     return () => void pageListeners.delete(listener);
   }
 
-  /** Tells of something that happens to this node outside of it. */
+  /** Records an event that originates outside the node. */
   tell(happened: Happened): void {
     this.groups.zero.group.tell(happened);
   }
 
-  /** Answers all requests that wait and takes part in nothing more. The caller closes storage and transport afterwards. */
+  /** Completes all pending requests and stops participating. The caller then closes the storage and the transport. */
   stop(): void {
     if (this.stopped) return;
     this.stopped = true;
@@ -394,7 +394,7 @@ export class Node implements NodeService {
     this.turns.wake(hosted);
   }
 
-  /** It may lack something of what this node leads and rests. */
+  /** The peer may be missing entries of quiescent groups that this node leads. */
   private onPeerBack(peer: NodeId): void {
     this.keeper.onPeers();
     for (const hosted of this.groups.all) {

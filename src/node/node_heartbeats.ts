@@ -1,6 +1,6 @@
 /**
- * One sign of life a node for all of its groups that rest: each node sends it to every other, and notices which of them fall silent or
- * begin anew. Only clusters with more spaces than `default` have it.
+ * One heartbeat per node replaces the heartbeats of all its quiescent groups. Each node sends it to every other node,
+ * and detects peers that fall silent or restart. Used only in clusters with spaces other than `default`.
  */
 import type { DirectoryNumber, Message, Millis, NodeId, Pulse } from "../raft/mod.ts";
 import type { Clock } from "../replica/mod.ts";
@@ -10,21 +10,21 @@ export interface PulsesPorts {
   readonly boot: number;
   readonly directory: DirectoryNumber;
   readonly clock: Clock;
-  /** How often a pulse is sent, more or less. Milliseconds. */
+  /** The approximate heartbeat interval. Milliseconds. */
   readonly intervalMs: Millis;
-  /** How long a node may be silent now. Milliseconds. */
+  /** The current timeout after which a silent peer counts as lost. Milliseconds. */
   readonly silenceMs: () => Millis;
   /** The other nodes. */
   readonly peers: () => readonly NodeId[];
   readonly send: (messages: readonly Message[]) => void;
-  /** A node has fallen silent, or begun anew: it leads nothing that it led. */
+  /** A peer has fallen silent or restarted, so it no longer leads any of its groups. */
   readonly onLost: (peer: NodeId) => void;
-  /** A node is there that was not before, or is another incarnation: it may lack something. */
+  /** A peer has appeared or has a new incarnation, so it may be missing entries. */
   readonly onBack: (peer: NodeId) => void;
 }
 
 interface Peer {
-  /** 0 before the first pulse. */
+  /** 0 before the first heartbeat. */
   boot: number;
   heardAt: Millis;
   isLost: boolean;
@@ -33,19 +33,19 @@ interface Peer {
 export class Pulses {
   private readonly heard = new Map<NodeId, Peer>();
   private cancelTimer: () => void = () => undefined;
-  /** When this node looks again, whatever it sends until then; Infinity before {@link start}. */
+  /** The time of the next check, regardless of messages sent until then; Infinity before {@link start}. */
   private deadline: Millis = Infinity;
-  /** From then on pulses leave with the next message. */
+  /** From this time on, heartbeats are piggybacked on the next outgoing messages. */
   private dueFrom: Millis = Infinity;
 
   constructor(private readonly ports: PulsesPorts) {}
 
-  /** Begins to send and to expect pulses; does nothing where that was done. */
+  /** Starts sending and expecting heartbeats. Idempotent. */
   start(): void {
     if (this.deadline === Infinity) this.look();
   }
 
-  /** Whether a node has been heard lately. */
+  /** Whether a heartbeat from the node arrived recently. */
   isThere(id: NodeId): boolean {
     const peer = this.heard.get(id);
     return peer !== undefined && peer.boot > 0 && !peer.isLost;
@@ -60,7 +60,7 @@ export class Pulses {
     this.cancelTimer();
   }
 
-  /** `messages` are about to be sent, and pulses with them where they are due: so they wake neither this node nor those that get both. */
+  /** Piggybacks due heartbeats on the outgoing `messages`, which saves a wake-up on the sender and on the receivers. */
   joining(messages: readonly Message[], now: Millis): readonly Message[] {
     if (now < this.dueFrom) return messages;
     this.allowForLateness(now);
@@ -80,7 +80,7 @@ export class Pulses {
     if (isBack) this.ports.onBack(from);
   }
 
-  /** One that was never heard counts as heard now: it may lead a group that has begun to rest. */
+  /** An unknown peer counts as heard just now, because it may lead a group that has just quiesced. */
   private peer(id: NodeId, now: Millis): Peer {
     const known = this.heard.get(id);
     if (known !== undefined) return known;
@@ -97,7 +97,7 @@ export class Pulses {
     if (pulses.length > 0) this.ports.send(pulses);
   }
 
-  /** One for each of the others. */
+  /** Returns one heartbeat for each peer. */
   private take(now: Millis): readonly Message[] {
     const { self, boot, directory, intervalMs, peers } = this.ports;
     const others = peers().filter((id) => id !== self);
@@ -114,13 +114,13 @@ export class Pulses {
     this.cancelTimer = this.ports.clock.at(deadline, () => this.look());
   }
 
-  /** Pulses that came while this node stood still may not have been read yet (rule X2). */
+  /** Heartbeats that arrived while this node was stalled may not have been read yet (rule X2). */
   private allowForLateness(now: Millis): void {
     const lateMs = now - this.deadline;
     if (lateMs >= this.ports.intervalMs) for (const peer of this.heard.values()) peer.heardAt += lateMs;
   }
 
-  /** When the first of the peers that are there counts as silent, if it is not heard before. */
+  /** The earliest time at which a live peer times out, unless its heartbeat arrives first. */
   private silentFrom(now: Millis): Millis {
     const silenceMs = this.ports.silenceMs();
     let first = Infinity;

@@ -22,7 +22,7 @@ export const defaultLimits: NodeLimits = {
   applyKeysMax: 16_384,
 };
 
-/** What a node of a small machine holds less of; nothing that a client may send is refused because of it. */
+/** Lower limits for machines with little memory. They do not reject any otherwise valid request. */
 export const smallMemoryLimits: Partial<NodeLimits> = {
   inflightBytesMax: 4 * 1024 * 1024,
   uncommittedBytesMax: 4 * 1024 * 1024,

@@ -1,26 +1,28 @@
 /**
- * The revisions that clients are reading page by page: a leader proposes no compaction beyond them for as long as their next
- * page may come. Lives in memory alone, and is renewed by the pages themselves, so that a client that died costs little.
+ * The revisions that clients are reading page by page. The leader does not compact beyond them while a next page may be
+ * requested. Holds exist only in memory and each page renews them, so the hold of a dead client expires soon.
  */
 import type { Millis } from "../raft/mod.ts";
 
 interface Hold {
   readonly revision: number;
   readonly until: Millis;
-  /** When the first of the holds that were merged into it would have ended: others join it for a moment after that one alone. */
+  /** The expiry of the first hold that was merged into this one. Only holds that expire shortly after it are merged. */
   readonly firstUntil: Millis;
 }
 
-/** How exact times are: holds of the same moment are kept as one, so that there are few. Milliseconds. */
+/** Holds that expire within this interval are merged, to keep their number small. Milliseconds. */
 const grainMs = 1000;
 
 export class PageHolds {
-  /** Both revisions and times rise strictly: one that is newer and ends no later than another adds nothing. */
+  /**
+   * Strictly increasing in revision and expiry. A hold with a newer revision and no later expiry would be redundant.
+   */
   private holds: Hold[] = [];
 
   constructor(private readonly holdMs: Millis) {}
 
-  /** A page at `revision` was read now, and another is to follow. */
+  /** Records that a page at `revision` was read and that another page follows. */
   renew(revision: number, now: Millis): void {
     const until = now + this.holdMs;
     const last = this.holds.findLast((hold) => hold.revision < revision);

@@ -1,4 +1,4 @@
-/** What a running node offers to the service port. Callbacks come later or at once, each exactly once. */
+/** The interface of a running node for the service layer. Each callback runs exactly once, possibly synchronously. */
 import type { EventLog } from "../events/mod.ts";
 import type { GroupId, Index, NodeId, Role, Server, Term } from "../raft/mod.ts";
 import type { Rules } from "../auth/rules.ts";
@@ -22,27 +22,27 @@ import type { NodeHealth } from "./health.ts";
 export interface NodeService {
   readonly id: NodeId;
   readonly health: NodeHealth;
-  /** What this node tells of what it does, in the group of `default` and besides. */
+  /** The events of `default` and of the node itself. */
   readonly events: EventLog;
-  /** The same of what it does in one group. */
+  /** The events of one group. */
   eventsOf(group: GroupId): EventLog;
-  /** This node's view of one group, cheap enough to ask for with every answer. */
+  /** This node's view of one group. Cheap enough to call for every response. */
   view(group: GroupId): GroupView;
   /** How many bytes valid `commands` would add to {@link GroupView.bytes}, as far as this node has applied the log. */
   growthBy(group: GroupId, commands: Uint8Array): number;
-  /** The spaces of the cluster besides `default`, as far as this node has applied the log. Another object after each change. */
+  /** The spaces other than `default`, as applied on this node. Each change produces a new object. */
   readonly spaces: Spaces;
   /** The cluster records, as far as this node has applied the log. */
   readonly records: Records;
-  /** Whether this node is a member of the group now: the other methods take no group that it does not host. */
+  /** Whether this node is currently a member of the group. The other methods accept only hosted groups. */
   hosts(group: GroupId): boolean;
-  /** The nodes to ask for a group that this one does not host, the best first. */
+  /** The nodes to contact for a group that this node does not host, best first. */
   whereIs(group: GroupId): readonly NodeId[];
-  /** Who may do what, as far as this node has applied the log. Another object after each change. */
+  /** The access policy, as applied on this node. Each change produces a new object. */
   rules(group: GroupId): Rules;
-  /** Answers at once. */
+  /** Never blocks. */
   status(group: GroupId): NodeStatus;
-  /** What this node has counted and timed. Never waits, either. */
+  /** The node's counters and timings. Never blocks. */
   metrics(group: GroupId): NodeMetrics;
   /**
    * Proposes commands as one unit: all of them land in one entry, in order. The bytes are copied before the call
@@ -58,8 +58,8 @@ export interface NodeService {
   /** Hands leadership to `to`, or to the most caught-up voter when null. Only the leader can. Ends within an election timeout. */
   transferLeader(group: GroupId, to: NodeId | null, done: (outcome: TransferOutcome) => void): void;
   /**
-   * Changes voters and learners. Only the leader can. With `plan` it only says what the result would be. Ends when
-   * the new configuration is committed, under whichever leader.
+   * Changes voters and learners, on the leader only. With `plan`, only reports what the result would be. Completes when
+   * the new configuration is committed, under any leader.
    */
   changeMembership(
     group: GroupId,
@@ -72,8 +72,8 @@ export interface NodeService {
   /** The committed voters of the spaces that this node leads, each confirmed by a quorum after this call. */
   confirmSpaceVoters(done: (voters: SpaceVoters) => void): void;
   /**
-   * Opens an image of the whole state that this node has applied, at once; the caller closes it. Null where nothing of a
-   * cluster is known yet, and while {@link GroupView.isApplying}.
+   * Synchronously opens a snapshot of the applied state; the caller closes it. Null if the node knows no cluster yet,
+   * and while {@link GroupView.isApplying}.
    */
   openImage(group: GroupId): OpenImage | null;
   /**
@@ -86,19 +86,22 @@ export interface NodeService {
    * ceases to host it. Changes of the access policy, cluster records and feature level count for group 0; returns how to stop that.
    */
   onChange(listener: (group: GroupId) => void): () => void;
-  /** Calls `listener` after each turn in which the store of `group` got newer; returns how to stop that. */
+  /** Calls `listener` after each turn in which the revision of `group` advanced. Returns a function that removes it. */
   onRevision(group: GroupId, listener: () => void): () => void;
   /** Calls `listener` just before the history is compacted to a revision. Returns a function that removes it. */
   beforeCompaction(group: GroupId, listener: (revision: number) => void): () => void;
-  /** Calls `listener` for each page of a listing that this node answered and others follow, with their revision; returns how to stop that. */
+  /**
+   * Calls `listener` with the revision of each listing page that this node serves, except the last page. Returns a
+   * function that removes it.
+   */
   onPage(group: GroupId, listener: (revision: number) => void): () => void;
-  /** Where the nodes of the cluster listen, as its configuration and this node's own start say. */
+  /** The addresses of the cluster's nodes, from the configuration and this node's start options. */
   readonly servers: readonly Server[];
   /** Overrides the addresses of another member until this node stops. */
   relocate(server: Server): void;
 }
 
-/** A state, and where in the log it stands. */
+/** A snapshot of the state and its log position. */
 export interface OpenImage {
   readonly meta: SnapshotMeta;
   readonly revision: number;
@@ -112,14 +115,14 @@ export interface GroupView {
   readonly leader: NodeId | null;
   readonly revision: number;
   readonly appliedIndex: Index;
-  /** Whether an entry with a heavy command is applied in part: until the rest is, the state before it shows. */
+  /** Whether an entry with a heavy command is partly applied. Reads see the previous state until it is complete. */
   readonly isApplying: boolean;
   /** Whether a linearizable request could be served now: a leader is known and it has committed in its term, as far as this node knows. */
   readonly ready: boolean;
-  /** Whether this node has left the cluster for good, as far as it knows. */
+  /** Whether this node knows that it has been removed from the cluster. */
   readonly removed: boolean;
-  /** The level that the cluster has agreed on, as far as this node has applied the log: see src/wire/level.ts. */
+  /** The feature level of the cluster, as applied on this node. See src/wire/level.ts. */
   readonly level: number;
-  /** What its keys have, with their values. */
+  /** The total size of the keys and values. */
   readonly bytes: number;
 }

@@ -1,9 +1,9 @@
 /**
- * Spreads the leadership of spaces over the nodes. Each node decides for the groups that it leads; there is no
- * coordinator whose view could be outdated.
+ * Balances the leadership of spaces across the nodes. Each node decides for the groups that it leads, so there is no
+ * coordinator with a possibly stale view.
  *
- * A look touches only groups that had a turn since the last one, unless the directory or the cluster has changed: a thousand that rest would
- * cost more than all else that an idle node does.
+ * A pass visits only groups that were active since the previous pass, unless the directory or the cluster has changed.
+ * Visiting a thousand quiescent groups would dominate the CPU use of an idle node.
  */
 import type { Random } from "../lib/random.ts";
 import type { Spaces } from "../kv/mod.ts";
@@ -11,25 +11,25 @@ import { type GroupId, type Index, type Membership, membersOf, type Millis, type
 import type { Clock, HostedGroup } from "../replica/mod.ts";
 import { groupZero, type HostedGroups } from "./hosted_groups.ts";
 
-/** How often a node looks after the spaces that it leads. Milliseconds. */
+/** The interval between balancing passes. Milliseconds. */
 const lookMs = 1000;
-/** How many groups a node hands over at one look: slowly, for each costs a few messages and its clients a moment. */
+/** The maximum number of leadership transfers per pass. Each costs a few messages and briefly delays clients. */
 const transfersMax = 4;
-/** Leadership that was handed over stays for that long: somebody may have asked for it. Milliseconds. */
+/** Transferred leadership is not moved again for this long, because an operator may have requested it. Milliseconds. */
 const handedOverMs = 10 * 60_000;
-/** So many entries a second weigh as much as a group in which nothing happens. */
+/** A load of this many entries per second weighs as much as one idle group. */
 const entriesPerWeight = 20;
-/** A load below is none. Entries a second. */
+/** A lower load counts as zero. Entries per second. */
 const loadMin = 0.2;
-/** A group whose load has grown by this factor since the last look is left alone. */
+/** A group whose load has grown by this factor since the last pass is not moved. */
 const spikeFactor = 3;
 
-/** What was seen of a group last. */
+/** The latest measurement of a group. */
 interface Seen {
   readonly hosted: HostedGroup;
   leader: NodeId | null;
   index: Index;
-  /** Entries a second, at the last look and over some. */
+  /** Entries per second: in the last pass, and averaged over several passes. */
   now: number;
   usual: number;
 }
@@ -40,35 +40,35 @@ export interface SpaceKeeperPorts {
   readonly random: Random;
   readonly groups: HostedGroups;
   readonly wake: (hosted: HostedGroup) => void;
-  /** Whether a node has been heard lately. */
+  /** Whether a heartbeat from the node arrived recently. */
   readonly isThere: (id: NodeId) => boolean;
 }
 
 export class SpaceKeeper {
   private readonly seen = new Map<GroupId, Seen>();
-  /** The groups that the next look is about. */
+  /** The groups that the next pass visits. */
   private stirred = new Set<HostedGroup>();
-  /** What the last look went by: where one of them is another, the next is about all groups. */
+  /** The inputs of the last pass. If any of them changes, the next pass visits all groups. */
   private directory: Spaces | null = null;
   private cluster: Membership | null = null;
-  /** Whether leadership may lie unevenly. */
+  /** Whether leadership may be unbalanced. */
   private isUneven = true;
   private cancelTimer: (() => void) | null = null;
   private lookedAt: Millis = 0;
 
   constructor(private readonly ports: SpaceKeeperPorts) {}
 
-  /** Begins to look; does nothing where that was done. */
+  /** Starts the periodic passes. Idempotent. */
   start(): void {
     if (this.cancelTimer === null) this.wait();
   }
 
-  /** These groups had a turn: whatever has changed in them did so there. */
+  /** Marks groups that had a turn. A group's state changes only during its turns. */
   onTurned(groups: readonly HostedGroup[]): void {
     for (const hosted of groups) this.stirred.add(hosted);
   }
 
-  /** A node is there that was not, or the other way round. */
+  /** Called when a peer appears or is lost. */
   onPeers(): void {
     this.isUneven = true;
   }
@@ -100,7 +100,10 @@ export class SpaceKeeper {
     if (this.isUneven) this.balance(cluster, now);
   }
 
-  /** Hands over all that this node leads: it has left the cluster, whose nodes neither reach it any more nor tell it whom the spaces want. */
+  /**
+   * Transfers all leadership away from this node after it has left the cluster. The other nodes no longer contact it or
+   * send it changes to the members of spaces.
+   */
   private leave(now: Millis): void {
     const { groups, wake } = this.ports;
     for (const hosted of groups.all) {
@@ -111,7 +114,7 @@ export class SpaceKeeper {
     }
   }
 
-  /** How much each group has written since the last look, and who leads it. */
+  /** Records each group's leader, and how much the group has written since the last pass. */
   private measure(looked: ReadonlySet<HostedGroup>, now: Millis): void {
     const seconds = Math.max(1, now - this.lookedAt) / 1000;
     for (const hosted of looked) {
@@ -135,7 +138,7 @@ export class SpaceKeeper {
     }
   }
 
-  /** Hands over what makes this node lead more than another that could lead it. */
+  /** Transfers groups while this node leads more than another eligible node. */
   private balance(cluster: Membership, now: Millis): void {
     const { self, isThere, wake } = this.ports;
     this.isUneven = false;
@@ -144,7 +147,7 @@ export class SpaceKeeper {
       if (seen.leader !== null) weights.set(seen.leader, (weights.get(seen.leader) ?? 0) + weightOf(seen));
     const others = membersOf(cluster).filter((id) => id !== self && isThere(id));
     const least = Math.min(...others.map((id) => weights.get(id) ?? 0));
-    if (least + 1 > (weights.get(self) ?? 0) - 1) return; // so no group of the least weight would move
+    if (least + 1 > (weights.get(self) ?? 0) - 1) return; // not even the lightest group would move
     let left = transfersMax;
     for (const seen of this.seen.values()) {
       const { hosted, leader } = seen;
@@ -161,7 +164,9 @@ export class SpaceKeeper {
     }
   }
 
-  /** The voter that leads least, if it would still lead no more than this node; null if the group should stay. */
+  /**
+   * The least loaded voter, if its load after the transfer would not exceed this node's; null if the group should stay.
+   */
   private lighterVoter(seen: Seen, weights: ReadonlyMap<NodeId, number>, now: Millis): NodeId | null {
     const { self, isThere } = this.ports;
     const { role, membership } = seen.hosted.group.raft.view;

@@ -4,9 +4,9 @@ import { isJoint, type Membership, membersOf, type MembershipTarget, type NodeId
 import type { Space } from "../wire/mod.ts";
 
 /**
- * The step by which the members of a space follow the directory and the members of `default`; null where there is none to take now. New
- * members begin as learners. A voter that is wanted no more stays as a learner while it belongs to the cluster: it may be wanted again, and an
- * id that has left a group can never come back (rule P13).
+ * The next membership change that brings a space in line with the directory and the members of `default`; null if none
+ * is possible now. New members start as learners. A voter that is no longer wanted remains a learner while it belongs
+ * to the cluster: it may be needed again, and an id that has left a group can never return (rule P13).
  */
 export function nextMembers(space: Space, current: Membership, cluster: Membership): MembershipTarget | null {
   if (isJoint(current) || isJoint(cluster) || current.voters.length === 0) return null;

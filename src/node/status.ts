@@ -10,9 +10,9 @@ export interface NodeStatus extends ReplicaStatus {
   readonly health?: HealthStatus;
   readonly key_count: number;
   readonly state_hash: string;
-  /** What this build can read, and what the cluster has agreed to write: see src/wire/level.ts. */
+  /** The feature level that this build supports, and the level that the cluster uses. See src/wire/level.ts. */
   readonly level: { readonly known: number; readonly agreed: number };
-  /** Where this node serves the API of etcd, as `host:port`; null: nowhere. */
+  /** The address of the etcd API, as `host:port`; null if it is disabled. */
   readonly etcd: string | null;
 }
 

@@ -1,6 +1,6 @@
 /**
- * Tells in the log when a node of our server list belongs to another cluster, once for each, and what to change: such nodes
- * refuse each other's messages, whichever transport and key they use. Asks each node at its service port until it has answered.
+ * Logs once per peer, with a suggested fix, if a node in the server list belongs to another cluster. Such nodes reject
+ * each other's messages with any transport and key. Polls each node's service port until it responds.
  */
 import type { PeerLinks } from "../service/routing/peer_links.ts";
 import type { Security } from "../client/security.ts";
@@ -9,7 +9,7 @@ import type { Server } from "../raft/mod.ts";
 import { systemClock } from "../runtime/system_clock.ts";
 import { clusterView, type ClusterView } from "../local/node_view.ts";
 
-/** The wait before nodes are asked for the first time; it doubles each time up to the longest. Milliseconds. */
+/** The delay before the first poll. It doubles after each attempt, up to the maximum. Milliseconds. */
 const firstWaitMs = 1000;
 const longestWaitMs = 30_000;
 
@@ -17,18 +17,18 @@ export interface ClusterCheckOptions {
   readonly self: number;
   readonly clusterId: string;
   readonly cluster: string;
-  /** All nodes as they are known now. */
+  /** The currently known nodes. */
   readonly servers: () => readonly Server[];
-  /** What carries requests to them; null where that is just the network. */
+  /** The links that carry requests to peers; null to use the network directly. */
   readonly links: PeerLinks | null;
-  /** How they are spoken to; as the process does, where it is left out. */
+  /** The TLS settings for the requests. Defaults to those of the process. */
   readonly security?: Security | undefined;
-  /** What tells them who asks. */
+  /** The headers that authenticate this node. */
   readonly headers?: () => Readonly<Record<string, string>>;
   readonly logger: Logger;
 }
 
-/** Begins to ask; returns what ends it. */
+/** Starts polling. Returns a function that stops it. */
 export function checkClusters({
   headers = () => ({}),
   self,
@@ -46,7 +46,7 @@ export function checkClusters({
     const place = `${id} ${service}`;
     if (id === self || answered.has(place)) return;
     const view = (): Promise<ClusterView | null> => clusterView(service, { security, headers: headers() });
-    const other = await (links === null ? view() : links.ask(id, view).catch(() => null)); // cut off: asked again later
+    const other = await (links === null ? view() : links.ask(id, view).catch(() => null)); // partitioned: retried later
     if (other === null || isStopped) return;
     answered.add(place);
     if (other.clusterId === clusterId) return;
@@ -75,7 +75,7 @@ function changeFor(other: Omit<ClusterView, "clusterId">, ours: Omit<ClusterView
   return `give all nodes the same ${what}, and start the one that was wrong with an empty --data directory`;
 }
 
-/** As `--servers` takes it. */
+/** Formats the servers as a value for `--servers`. */
 function listOf(servers: readonly Server[]): string {
   return servers.map(({ id, replicate, service }) => `${id},${replicate},${service}`).join(";");
 }

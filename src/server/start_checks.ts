@@ -9,10 +9,10 @@ import { isLoopback } from "../transport/mod.ts";
 import { notListed } from "./addresses.ts";
 import type { NodeSettings } from "./settings.ts";
 
-/** A new node must be told whom it belongs to. */
+/** A new node must be configured with the cluster that it belongs to. */
 export function refuseNowhere(settings: NodeSettings): void {
   const { data, servers, join, id } = settings;
-  if (join !== null || hasIdentity(data)) return; // a damaged one is refused when the directory is opened
+  if (join !== null || hasIdentity(data)) return; // a corrupt identity is rejected when the directory is opened
   if (servers.length > 0) {
     if (!servers.some((server) => server.id === id)) throw notListed(id, servers);
     return;
@@ -23,8 +23,8 @@ export function refuseNowhere(settings: NodeSettings): void {
 }
 
 /**
- * A list with a slip in it must not pass unnoticed in a cluster that is as it was made. Once its members have changed, the
- * list only says where nodes are: who belongs to the cluster is written in its log.
+ * Rejects a server list that differs from the initial membership, which is probably a typo. After a membership change,
+ * the list only supplies addresses, and the log determines the members.
  */
 export function refuseOtherMembers(node: Pick<Node, "inspect">, { id, servers, data }: NodeSettings): void {
   const { memberships } = node.inspect(0).log;
@@ -39,7 +39,7 @@ export function refuseOtherMembers(node: Pick<Node, "inspect">, { id, servers, d
   );
 }
 
-/** Whoever reaches a replicate port without a key can read and change everything. */
+/** Warns that without a key, any host that can reach the replicate port can read and change all data. */
 export function warnOfOpenDoor(replicate: HostPort, logger: Logger): void {
   if (isLoopback(replicate.host)) return;
   const reason = "without --cluster-key-file anyone who can reach the replicate port can read and change all data";

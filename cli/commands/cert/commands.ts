@@ -1,10 +1,10 @@
-/** `proa cert`: certificates for nodes and clients, and what they say. */
+/** The definitions of the `proa cert` commands, which issue and inspect node and client certificates. */
 import { command, flag, option, optionOr, required, rest } from "../../parser/command.ts";
 import { pathText } from "../../parser/home_path.ts";
 import { integer, text } from "../../parser/values.ts";
 import { parseServers } from "../../../src/local/server_list.ts";
 
-/** Until when certificates may hold: authorities of operating systems end no later. */
+/** The maximum validity of a certificate. No CA in a system trust store is valid for longer. */
 const daysMax = 36_500;
 
 const dir = optionOr("directory", pathText, "tls", "the directory with the CA, and for the new files");

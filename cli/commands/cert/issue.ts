@@ -1,4 +1,4 @@
-/** What `proa cert ca`, `node` and `client` do: sign, write files, and say what they are for. */
+/** `proa cert ca`, `node` and `client`: sign certificates, write the files, and print how to use them. */
 import type { Context } from "../../context.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
 import { quoteWord } from "../../../src/lib/shell_quote.ts";
@@ -72,7 +72,7 @@ export function makeClientFiles(name: string, options: SigningOptions, context: 
   return issue([{ name, hosts: [] }], "client", options, context);
 }
 
-/** By which every machine reaches itself. */
+/** The loopback names and addresses. */
 const ownHosts = ["localhost", "127.0.0.1", "::1"];
 
 async function issue(
@@ -108,7 +108,7 @@ function dateOf(until: Date): string {
   return until.toISOString().slice(0, 10);
 }
 
-/** Names become those of files, and common names have a limit of 64 characters. */
+/** Names are used as file names and as common names, which are limited to 64 characters. */
 function refuseName(name: string): void {
   const problem =
     name.length === 0 || name.length > 64
@@ -126,7 +126,7 @@ function refuseName(name: string): void {
     });
 }
 
-/** A host name, `*.example.org` or an address, as a certificate can name it. */
+/** Validates a subject alternative name: a host name, `*.example.org` or an IP address. */
 function checkedHost(host: string): string {
   const bare = host.replace(/^\[(.*)\]$/, "$1");
   if (/^[0-9a-f:]+$/i.test(bare) || /^(?:\*\.)?[A-Za-z0-9]([A-Za-z0-9_.-]*[A-Za-z0-9])?$/.test(bare)) return bare;

@@ -1,4 +1,4 @@
-/** What `proa cert show` says of certificates, in files and of running nodes. */
+/** `proa cert show`: describes certificates in files or presented by running nodes. */
 import { existsSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 import { tlsPathsOf } from "../../client/security.ts";
@@ -23,7 +23,7 @@ interface Shown {
   /** The file or endpoint that it is from. */
   readonly source: string;
   readonly facts: CertificateFacts;
-  /** What is wrong with it; null if nothing. */
+  /** Why the certificate is invalid; null if it is valid. */
   readonly problem: string | null;
 }
 
@@ -78,7 +78,7 @@ function ofFile(path: string, options: ShowOptions): readonly Shown[] {
   });
 }
 
-/** Checks what belongs together: the certificate of a node or client with its key and its authority, as far as they are there. */
+/** Checks the certificate of a node or client against its key and its CA, if those files exist. */
 function problemOf(
   path: string,
   { isAuthority }: CertificateFacts,

@@ -1,4 +1,4 @@
-/** `proa cluster`: the whole cluster at a glance. */
+/** The definitions of the `proa cluster` commands. */
 import { command, flag, option, optional, optionWithBare, required, rest } from "../../parser/command.ts";
 import { duration, idList, integer, list, text } from "../../parser/values.ts";
 import { ProaError } from "../../../src/lib/errors.ts";

@@ -1,4 +1,4 @@
-/** `proa cluster events`: what all nodes did, and do, as one timeline. */
+/** `proa cluster events`: merges the past and live events of all nodes into one timeline. */
 import type { Context } from "../../context.ts";
 import { clientOf } from "../../client/client.ts";
 import { ClusterEvents, type EventServer } from "../../client/cluster_events.ts";
@@ -23,7 +23,7 @@ export interface EventsRequest {
   readonly since: number | undefined;
 }
 
-/** How often what has come is printed. Milliseconds. */
+/** The interval at which received events are printed. Milliseconds. */
 const printMs = 50;
 
 export async function events(request: EventsRequest, context: Context): Promise<void> {
@@ -73,7 +73,7 @@ function kindsOrError(name: string): readonly EventKind[] {
   throw usageError("cluster events", `unknown event kind ${JSON.stringify(name)}; ${advice}`);
 }
 
-/** Throws where no node tells anything. */
+/** Throws if no node returns its events. */
 async function readAll(cluster: ClusterEvents, context: Context): Promise<void> {
   const found = await survey(clientOf(context), endpointsOf(context));
   await cluster.read(tellers(found));
@@ -84,7 +84,7 @@ async function readAll(cluster: ClusterEvents, context: Context): Promise<void> 
       hint: "upgrade the nodes one at a time; proa cluster status --json shows their versions",
     });
   }
-  // Says what is in the way, such as a missing password.
+  // Throws the underlying error, such as a missing password.
   await clientOf(context).read({ method: "GET", path: "/v1/events?follow=false&last=1", doing: "show events" });
   throw new ProaError("UNREACHABLE", "Cannot show events: no node reported any", { tried: silentLines(found.silent) });
 }
@@ -93,7 +93,7 @@ async function serversOf(context: Context): Promise<readonly EventServer[]> {
   return tellers(await survey(clientOf(context), endpointsOf(context)));
 }
 
-/** All nodes that are known, without those that do not have the space that is asked for: another would speak for them. */
+/** The known nodes that host the requested space. Any other node would relay the events of a host. */
 function tellers({ reports }: Survey): readonly EventServer[] {
   const guests = new Set(reports.flatMap(({ node_id, role }) => (role === "none" ? [node_id] : [])));
   return reports.flatMap(({ servers }) => servers).filter(({ id }) => !guests.has(id));

@@ -1,4 +1,4 @@
-/** What `proa cluster` does about members: shows, adds, promotes and removes them. */
+/** The `proa cluster` commands that list, add, promote and remove members. */
 import { clientOf } from "../../client/client.ts";
 import { InvalidValueError } from "../../parser/command.ts";
 import type { Context } from "../../context.ts";
@@ -12,7 +12,7 @@ interface PlanOption {
   readonly plan: boolean;
 }
 
-/** What a node answers to `GET /v1/members`. */
+/** The response to `GET /v1/members`. */
 interface MembersReport {
   readonly leader: number | null;
   readonly voters: readonly number[];
@@ -35,7 +35,7 @@ interface Change {
 
 export async function members(context: Context): Promise<void> {
   const answer = await clientOf(context).read({ method: "GET", path: "/v1/members", doing: "show the members" });
-  const report = parseJson(answer.body) as MembersReport; // our own node's, whose form is a contract
+  const report = parseJson(answer.body) as MembersReport; // the response format is a contract
   context.output.result(report, () => membersText(report));
 }
 
@@ -72,7 +72,7 @@ export async function add(
   say(context, promoted, `node ${String(id)} votes   ${quorums(promoted)}`);
 }
 
-/** What was asked for has happened by half. */
+/** The error for a node that was added as a learner but not promoted. */
 function stillLearner(id: number, { code, message, tried }: ProaError): ProaError {
   const why = code === "NOT_CAUGHT_UP" ? "it is not up, or has not caught up" : message;
   return new ProaError(code, `Cannot promote learner ${String(id)} yet: ${why}`, {
@@ -120,11 +120,11 @@ async function isLearner(id: number, context: Context): Promise<boolean> {
 
 async function unchanged(context: Context): Promise<Pick<Change, "before" | "after">> {
   const answer = await clientOf(context).read({ method: "GET", path: "/v1/members", doing: "look at the members" });
-  const { voters, learners } = parseJson(answer.body) as MembersReport; // our own node's, whose form is a contract
+  const { voters, learners } = parseJson(answer.body) as MembersReport; // the response format is a contract
   return { before: { voters, learners }, after: { voters, learners } };
 }
 
-/** What is asked of `POST /v1/members`. */
+/** The body of `POST /v1/members`. */
 interface ChangeRequest {
   readonly add?: object;
   readonly promote?: number;
@@ -133,13 +133,13 @@ interface ChangeRequest {
   readonly plan?: boolean;
 }
 
-/** Changes the members; or nothing, where the voters are already as `body` wants them. */
+/** Changes the members. Succeeds without a change if the voters already match `body`. */
 async function post(body: ChangeRequest, doing: string, context: Context): Promise<Change> {
   try {
     return await postChange(body, doing, context);
   } catch (error) {
     if (!(error instanceof ProaError) || error.code !== "MEMBERSHIP_REFUSED") throw error;
-    const now = await unchanged(context).catch(() => null); // the time may be over, and the refusal says more
+    const now = await unchanged(context).catch(() => null); // the deadline may have passed; keep the original error
     if (now === null) throw error;
     const { voters } = now.before;
     const isDone = body.promote === undefined ? body.set?.join() === voters.join() : voters.includes(body.promote);
@@ -159,7 +159,7 @@ async function postChange(body: ChangeRequest, doing: string, context: Context):
   const change = parseJson(answer.body);
   if (!isRecord(change))
     throw new ProaError("INTERNAL", `Cannot read the response of ${answer.endpoint}`, { applied: "yes" });
-  return change as unknown as Change; // our own node's, whose form is a contract
+  return change as unknown as Change; // the response format is a contract
 }
 
 function say(context: Context, change: Change, human: string): void {

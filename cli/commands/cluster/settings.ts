@@ -1,4 +1,4 @@
-/** What `proa cluster set` does. */
+/** `proa cluster set`. */
 import { clientOf } from "../../client/client.ts";
 import type { Context } from "../../context.ts";
 import { changeSettings, readSettings } from "../../../src/client/http/settings_requests.ts";
@@ -6,7 +6,7 @@ import { ProaError } from "../../../src/lib/errors.ts";
 
 const bytesOfUnit: Readonly<Record<string, number>> = { "": 1, KiB: 2 ** 10, MiB: 2 ** 20, GiB: 2 ** 30 };
 
-/** `assignments` are NAME=VALUE; which names there are the nodes know. */
+/** Each assignment is NAME=VALUE. The node validates the names. */
 export async function set(assignments: readonly string[], context: Context): Promise<void> {
   const client = clientOf(context);
   const changes = Object.fromEntries(assignments.map(assignment));

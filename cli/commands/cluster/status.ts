@@ -14,7 +14,7 @@ import { ProaError } from "../../../src/lib/errors.ts";
 
 export interface StatusRequest {
   readonly check: boolean;
-  /** Milliseconds between two looks; undefined for a single one. */
+  /** The refresh interval in milliseconds; undefined to print once. */
   readonly watch: number | undefined;
 }
 
@@ -34,7 +34,7 @@ export async function status(request: StatusRequest, context: Context): Promise<
   }
 }
 
-/** The picture for people: a line about the cluster, a line for each node, a line for each problem. */
+/** The human-readable status: one line for the cluster, one per node, and one per problem. */
 export function statusText(view: ClusterView, output: Pick<Output, "paint">): string {
   const head = [
     `CLUSTER ${view.cluster ?? "–"}`,
@@ -61,7 +61,7 @@ export function statusText(view: ClusterView, output: Pick<Output, "paint">): st
   )}${problems}`;
 }
 
-/** Looks until the process is interrupted. */
+/** Refreshes the status until the process is interrupted. */
 async function watch(intervalMs: number, context: Context): Promise<never> {
   const redraws = context.output.mode === "table" && stdoutIsTerminal();
   for (;;) {
@@ -76,7 +76,7 @@ async function watch(intervalMs: number, context: Context): Promise<never> {
 /** Moves the cursor to the top left and clears what is below it. */
 const clearScreen = "\u001b[H\u001b[2J";
 
-/** The time that one look may take beyond what the nodes are given, in milliseconds. */
+/** The time that one refresh may take beyond the timeout for the nodes. Milliseconds. */
 const lookMs = 5000;
 
 function look(context: Context): Promise<Survey> {

@@ -23,23 +23,23 @@ export interface Examination {
   readonly silent: Survey["silent"];
   readonly view: ClusterView;
   readonly leader: NodeReport | null;
-  /** By the id of the node. Those of older builds are missing. */
+  /** By node id. Older builds provide no report. */
   readonly machines: ReadonlyMap<number, MachineReport>;
-  /** Peers of the leader that still lack what it had a while before. */
+  /** Peers that are still missing entries that the leader had at the first survey. */
   readonly lagging: readonly PeerReport[];
-  /** How long messages of the leader take to a node and back, in milliseconds: the shorter of two times. */
+  /** The round-trip time from the leader to each node, in milliseconds: the lower of two samples. */
   readonly roundTrips: ReadonlyMap<number, number>;
-  /** Those besides `default`; none where no leader can say which there are. */
+  /** The spaces other than `default`; empty without a leader. */
   readonly spaces: readonly SpaceReport[];
-  /** Whether clients must be users of the cluster; null where no node tells. */
+  /** Whether authentication is enabled; null if unknown. */
   readonly hasUsers: boolean | null;
   /** Undefined without a leader, without the role root, and for older builds. */
   readonly backup?: BackupStatus | undefined;
-  /** The machine on which the doctor runs; null where the system does not tell. */
+  /** The id of the local machine; null if the system does not provide one. */
   readonly here: string | null;
-  /** The certificate that the doctor shows to nodes; null where it shows none. */
+  /** The doctor's client certificate; null if it has none. */
   readonly ownCertificate: { readonly name: string; readonly from: number; readonly until: number } | null;
-  /** The version of the program that the doctor is. */
+  /** The version of this executable. */
   readonly version: string;
   /** Whether the cluster is this user's demo. */
   readonly isDemo: boolean;
@@ -47,29 +47,32 @@ export interface Examination {
   readonly isManaged: boolean;
 }
 
-/** A space, as far as it shows whether it serves. */
+/** The availability and size of a space. */
 export interface SpaceReport {
   readonly name: string;
   readonly leader: number | null;
-  /** Bytes, as is the quota; null where no node that has it answers. */
+  /** Bytes, like the quota; null if no node that hosts the space responds. */
   readonly bytes: number | null;
-  /** Null: it has none. */
+  /** Null if the space has no quota. */
   readonly quota: number | null;
 }
 
-/** A disk that takes longer for a small write is slow: hard disks take half of it, solid state drives a tenth. Milliseconds. */
+/** The sync latency above which a disk counts as slow. Hard disks need half of it, and SSDs a tenth. Milliseconds. */
 export const syncMsMax = 25;
-/** How often a slow disk is measured, and how long it gets in between for what else it does. */
+/** How often a slow disk is measured, and the pause between measurements that lets other I/O finish. */
 const syncTries = 3;
 const syncPauseMs = 200;
-/** How long after the first look the nodes are asked again: more than an election timeout, so that a node that was just cut off shows. Milliseconds. */
+/**
+ * The delay before the second survey. It exceeds an election timeout, so that a node that was just partitioned is
+ * detected. Milliseconds.
+ */
 const againMs = 600;
-/** How long a cluster without a leader gets to elect one before that is called wrong: two elections. Milliseconds. */
+/** How long a cluster may be without a leader before that is reported: two elections. Milliseconds. */
 const electionMs = 1000;
-/** How long a node may take to tell what it runs on: it waits for its disk that long. Milliseconds. */
+/** The timeout for a machine report, which may wait for the node's disk. Milliseconds. */
 const machineMs = 1800;
 
-/** Throws where no node answers because the endpoints are not those for clients. */
+/** Throws if no node responds because the endpoints are not client ports. */
 export async function examine(context: Context): Promise<Examination> {
   const endpoints = endpointsOf(context);
   const demo = demoServices(context.env);
@@ -83,7 +86,7 @@ export async function examine(context: Context): Promise<Examination> {
   let machines: Examination["machines"] = new Map();
   if (first.reports.length > 0) [machines, seen] = await Promise.all([machinesOf(client, first), look(againMs)]);
   else await refuseOtherPorts(first);
-  // A busy node may miss one question, and an election ends soon.
+  // A busy node may miss one request, and an election ends soon.
   const isUnsettled =
     leaderOf(seen.reports) === null ||
     clusterView(seen).unavailable_spaces.length > 0 ||
@@ -133,7 +136,10 @@ async function refuseOtherPorts({ silent }: Survey): Promise<void> {
   if (explained !== error) throw explained;
 }
 
-/** The peers that lack what the leader had at the first look. Another leader begins by looking for where its followers are. */
+/**
+ * The peers that are missing entries that the leader had at the first survey. Empty after a change of term, because a
+ * new leader first has to probe its followers.
+ */
 function laggingBehind(now: NodeReport, before: NodeReport | null): readonly PeerReport[] {
   if (before?.term !== now.term) return [];
   return now.peers.filter(({ match, active }) => active && match < before.last_index);
@@ -191,14 +197,14 @@ async function machinesOf(
       if (endpoint === undefined) return [];
       const machine = await machineAt(client, endpoint);
       if (machine === null) return [];
-      // Apart from the first question, whose answer would tell the time too late.
+      // A separate request, because waiting for the sync would distort the clock measurement.
       return [[report.node_id, { ...machine, syncMs: await syncTimeAt(client, endpoint) }] as const];
     }),
   );
   return new Map(told.flat());
 }
 
-/** The shortest of a few times where the first is long: something else may have used the disk. */
+/** Retries a slow measurement and returns the minimum, because other processes may have been using the disk. */
 async function syncTimeAt(client: HttpClient, endpoint: string): Promise<number | null> {
   let shortest: number | null = null;
   for (let tries = 0; tries < syncTries && (shortest ?? Infinity) > syncMsMax; tries++) {

@@ -12,9 +12,9 @@ export interface Finding {
   readonly severity: Severity;
   /** The stable name of the check. */
   readonly check: string;
-  /** The nodes that it is about; empty where it is about all, or about none. */
+  /** The affected nodes; empty if the finding concerns all nodes or none. */
   readonly nodes: readonly number[];
-  /** Whether it is about the machine on which the doctor runs, and no other. */
+  /** Whether the finding concerns only the local machine. */
   readonly here: boolean;
   /** A sentence without a full stop. */
   readonly message: string;
@@ -24,7 +24,7 @@ export interface Finding {
 
 const ranks: Record<Severity, number> = { critical: 0, warning: 1, advice: 2 };
 
-/** The worst first; equal ones stay in the order of the checks. */
+/** Sorts by descending severity. Equal findings keep the order of the checks. */
 export function ranked(findings: readonly Finding[]): readonly Finding[] {
   return findings.toSorted((a, b) => ranks[a.severity] - ranks[b.severity]);
 }

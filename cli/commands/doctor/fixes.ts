@@ -2,14 +2,14 @@
 import type { Examination } from "./examination.ts";
 import { quoteLine } from "../../../src/lib/shell_quote.ts";
 
-/** Starts `ids` again. A demo knows how; elsewhere only the directory is missing. */
+/** The command that restarts `ids`. Outside a demo, the operator has to fill in the directory. */
 export function startAgain({ isDemo, isManaged, reports }: Examination, ids: readonly number[]): string {
   if (isDemo) return "proa demo up";
   if (isManaged) return "proa node start --data DIRECTORY …";
   return `proa node start --id ${ids.length === 1 ? ids.join() : "ID"} --servers ${serverList(reports)} --data DIRECTORY`;
 }
 
-/** Ends a node and starts it with `change` in its command line. */
+/** The commands that stop a node and start it with `change` in its command line. */
 export function restartWith(found: Examination, id: number, change: string): string {
   const directory = found.machines.get(id)?.start?.directory;
   const data = quoteLine([directory ?? "DIRECTORY"]);

@@ -32,7 +32,7 @@ interface Parting {
 interface Verdict {
   /** The correct side; null if these two logs cannot decide it. */
   readonly right: 0 | 1 | null;
-  /** Whether it is known, and not only likely. */
+  /** Whether the verdict is certain rather than likely. */
   readonly certain: boolean;
   readonly reason: string;
 }

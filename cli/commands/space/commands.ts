@@ -1,4 +1,4 @@
-/** `proa space`: stores of their own in one cluster. */
+/** The definitions of the `proa space` commands. A space is an independent store within a cluster. */
 import { command, flag, option, required } from "../../parser/command.ts";
 import { idListOr, sizeOr, spaceName } from "../../parser/values.ts";
 

@@ -1,4 +1,4 @@
-/** What `proa space` does. */
+/** The implementation of `proa space`. */
 import { clientOf } from "../../client/client.ts";
 import type { Context } from "../../context.ts";
 import { canAsk, isYes } from "../../input/yes.ts";
@@ -14,7 +14,7 @@ interface Wishes {
   readonly quota: number | "none" | undefined;
 }
 
-/** A space as `GET /v1/spaces` has it. */
+/** A space in the response to `GET /v1/spaces`. */
 interface Space {
   readonly name: string;
   readonly id: number;
@@ -109,7 +109,7 @@ export async function remove(
   context.output.confirmation(answer, `ok removed space ${name}`);
 }
 
-/** Returns after a yes. Throws USAGE after any other answer, and where nobody can be asked. */
+/** Returns if the user confirms. Throws USAGE for any other answer, or if there is no terminal to prompt on. */
 async function confirm(name: string, context: Context): Promise<void> {
   const { keys } = asSpace(await readRules(clientOf(context), pathOf(name), `remove the space ${name}`));
   const lost = keys === null ? "all of its keys" : keys === 1 ? "its key" : `its ${keys} keys`;
@@ -128,12 +128,12 @@ function bodyOf({ voters, quota }: Wishes): Json {
   };
 }
 
-/** What a node answers is of this form: test/api/openapi_test.ts sees to it. */
+/** test/api/openapi_test.ts verifies that responses have this shape. */
 function asSpace(answer: Json): Space {
   return answer as unknown as Space;
 }
 
-/** With those that it is to have, as long as it does not. */
+/** The current voters, plus the target voters while the space is moving. */
 function votersText({ voters, wanted_voters: wanted }: Space): string {
   const [now, then] = [voters.join(","), (wanted ?? voters).join(",")];
   return now === then ? now : `${now} → ${then}`;

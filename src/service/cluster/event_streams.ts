@@ -1,4 +1,6 @@
-/** Clients that listen to the events of this node: each reads what is kept at its own speed, and is told what it missed. */
+/**
+ * Streams this node's events to clients. Each client reads the retained events at its own pace and is notified of gaps.
+ */
 import { eventJson, type EventKind, type EventLog, type NodeEvent } from "../../events/mod.ts";
 import { ProaError } from "../../lib/errors.ts";
 import type { Clock, NodeService } from "../../node/mod.ts";
@@ -11,7 +13,7 @@ export interface EventStreamsOptions {
   readonly node: NodeService;
   readonly clock: Clock;
   readonly limits: ServiceLimits;
-  /** The group whose events they are; without it that of the space `default`. */
+  /** The group whose events are streamed. Defaults to that of `default`. */
   readonly group?: GroupId;
 }
 
@@ -19,9 +21,9 @@ export interface EventWish {
   readonly kinds: ReadonlySet<EventKind>;
   /** The id of the last event that the client has seen; null where it has seen none. */
   readonly seen: EventId | null;
-  /** At most so many of those that are kept; null for all. */
+  /** The maximum number of retained events to send; null for all. */
   readonly last: number | null;
-  /** Whether the stream goes on with what happens from now on. */
+  /** Whether the stream continues with new events. */
   readonly follows: boolean;
   /** Runs before each chunk. The stream ends with the error that it returns. */
   readonly guard?: () => ProaError | null;
@@ -32,10 +34,13 @@ export interface EventId {
   readonly number: number;
 }
 
-/** How many events leave in one piece. */
+/** The maximum number of events per chunk. */
 const eventsAtOnceMax = 128;
 
-/** Between the beginnings of two pieces, once a client has all: nobody sees more often what changes, and each piece costs both ends. Milliseconds. */
+/**
+ * The minimum interval between chunks once a client has caught up. Faster updates are imperceptible, and each chunk
+ * costs both sides CPU time. Milliseconds.
+ */
 const gatherMs = 100;
 
 /** The interval of keep-alive comments while nothing happens. Milliseconds. */
@@ -43,7 +48,7 @@ const quietMs = 3000;
 
 export class EventStreams {
   private readonly streams = new Set<EventStream>();
-  /** Why there are no streams any more; null while there are. */
+  /** The reason why streaming has stopped; null while streams are accepted. */
   private ending: ProaError | null = null;
 
   constructor(private readonly options: EventStreamsOptions) {}
@@ -66,7 +71,7 @@ export class EventStreams {
     return stream.open(() => this.streams.delete(stream));
   }
 
-  /** Ends all of them with `reason`; by default because the node stops. */
+  /** Ends all streams with `reason`. The default reason is that the node is stopping. */
   stop(reason: ProaError = this.stopping()): void {
     this.ending = reason;
     for (const stream of [...this.streams]) stream.end(reason);
@@ -79,12 +84,12 @@ export class EventStreams {
 }
 
 class EventStream {
-  /** The last event that was looked at for this client. */
+  /** The last event that was examined for this client. */
   private place: number;
-  /** The id that a gap begins after; null while the client has seen nothing, so that it misses nothing. */
+  /** The id after which a gap would begin. Null until the client has seen an event; no gap is reported before that. */
   private seen: EventId | null;
   private ending: ProaError | null = null;
-  /** When the next piece may leave. */
+  /** The earliest time for the next chunk. */
   private readyAt = 0;
   private wake: () => void = () => undefined;
 
@@ -99,7 +104,7 @@ class EventStream {
     this.place = last === null ? seenHere : Math.max(seenHere, events.placeBefore(last, kinds));
   }
 
-  /** Written as the client reads. `onClose` is called when it has ended or gone away. */
+  /** Produces data as the client reads. Calls `onClose` when the stream ends or the client disconnects. */
   open(onClose: () => void): ReadableStream<Uint8Array<ArrayBuffer>> {
     return new ReadableStream(
       {
@@ -128,7 +133,7 @@ class EventStream {
     this.wake();
   }
 
-  /** The next piece of the stream; null at its end. */
+  /** The next chunk; null at the end of the stream. */
   private async next(): Promise<string | null> {
     const quietFrom = this.clock.now() + quietMs;
     if (this.wish.follows && this.clock.now() < this.readyAt) await this.pause(this.readyAt, { untilNews: false });
@@ -161,7 +166,7 @@ class EventStream {
     return gap + events.map(eventText).join("");
   }
 
-  /** Waits until `deadline`, for the end, or also for the next event of this node. */
+  /** Waits until `deadline` or the end of the stream. With `untilNews`, a new event also ends the wait. */
   private pause(deadline: number, { untilNews }: { readonly untilNews: boolean }): Promise<void> {
     if (this.ending !== null) return Promise.resolve();
     return new Promise((resolve) => {
@@ -184,7 +189,7 @@ function eventText(event: NodeEvent): string {
   return `id: ${event.boot}-${event.number}\ndata: ${JSON.stringify(eventJson(event))}\n\n`;
 }
 
-/** Says between which events others may be missing: they are no longer kept, or the node was restarted. */
+/** Reports a gap between two events: the events in it are no longer retained, or the node has restarted. */
 function missedText(after: EventId, before: EventId): string {
   const data = { after: `${after.boot}-${after.number}`, before: `${before.boot}-${before.number}` };
   return `event: missed\ndata: ${JSON.stringify(data)}\n\n`;

@@ -40,7 +40,7 @@ export const transferLeadership = operation<NodeId | null, TransferResult>({
 
 const showLeader = "proa leader show";
 
-/** Where a transfer took so long that there is no leader for now, the next election shows how it ended. */
+/** If a slow transfer leaves the group without a leader, the next election determines its outcome. */
 async function transferAndSee(call: Call, to: NodeId | null): Promise<TransferOutcome> {
   const { node, group } = call.context;
   const { term } = node.view(group);
@@ -52,7 +52,7 @@ async function transferAndSee(call: Call, to: NodeId | null): Promise<TransferOu
   return { kind: "transferred", ...next };
 }
 
-/** The next leader, as soon as it is known; null when the client's time ends first. */
+/** Waits for the next leader; null if the client's deadline passes first. */
 function nextLeader(call: Call): Promise<{ readonly leader: NodeId; readonly term: number } | null> {
   const { clock, node, group } = call.context;
   return new Promise((resolve) => {

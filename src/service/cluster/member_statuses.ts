@@ -1,4 +1,4 @@
-/** What every member of the cluster says of itself, for decisions that need all of them. */
+/** Collects the status of every cluster member, for decisions that depend on all of them. */
 import { isRecord } from "../../lib/json.ts";
 import type { NodeId } from "../../raft/mod.ts";
 import { type Call, remainingMs } from "../call.ts";
@@ -7,14 +7,14 @@ import { statusJson } from "./status_json.ts";
 
 export interface MemberStatus {
   readonly id: NodeId;
-  /** As `GET /api/status` has it; null where the node does not answer in time. */
+  /** The response to `GET /api/status`; null if the node does not respond in time. */
   readonly status: Readonly<Record<string, unknown>> | null;
 }
 
 /** The timeout for a member that Raft reports as inactive. Other members get half of the caller's remaining time. */
 const inactiveTimeoutMs = 1000;
 
-/** This node included. Each is asked at its service port, all at once. */
+/** Includes this node. Queries the service ports of the other members in parallel. */
 export function statusOfMembers(call: Call): Promise<readonly MemberStatus[]> {
   const { node } = call.context;
   const own = node.status(groupZero);

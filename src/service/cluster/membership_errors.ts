@@ -1,9 +1,9 @@
-/** Why the members of the cluster were not changed, as errors for users. */
+/** Converts failed membership changes to user-facing errors. */
 import { ProaError } from "../../lib/errors.ts";
 import type { GuardedOutcome, MembershipOutcome, NodeService } from "../../node/mod.ts";
 import { type NodeAddresses, refusalError } from "../errors.ts";
 
-/** The error for a change that did not end well. */
+/** The error for a change that failed or has an unknown outcome. */
 export function membershipError(
   outcome: Exclude<MembershipOutcome, { readonly kind: "changed" | "planned" }>,
   node: NodeAddresses,

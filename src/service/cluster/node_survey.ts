@@ -1,4 +1,7 @@
-/** What the other nodes say about themselves. However many clients look, each node is asked once at a time, and one that is silent delays no answer for long. */
+/**
+ * Collects the status of the other nodes. Concurrent clients share one request per node, and an unresponsive node
+ * delays a response only briefly.
+ */
 import { detach } from "../../net/http/failure_boundary.ts";
 import { exchange, type HttpAnswer } from "../../client/http/exchange.ts";
 import type { Security } from "../../client/security.ts";
@@ -19,7 +22,7 @@ import { spaceStatus } from "./status_json.ts";
  */
 const timeoutMsMin = 1000;
 const timeoutMsMax = 10_000;
-/** How long a look waits for nodes that answered before; for others it waits less. Milliseconds. */
+/** How long a survey waits for a node, and for a node whose last request failed. Milliseconds. */
 const patienceMs = 400;
 const silentPatienceMs = 50;
 
@@ -27,11 +30,11 @@ const silentPatienceMs = 50;
 export interface NodeReply {
   readonly id: NodeId;
   readonly service: string;
-  /** What `GET /api/status` of that node says; null where it does not answer. */
+  /** The node's response to `GET /api/status`; null if it does not respond. */
   readonly status: Readonly<Record<string, unknown>> | null;
   /** Why there is no status. */
   readonly reason: string | null;
-  /** How long ago it said so, or did not answer. */
+  /** The time since the last request succeeded or failed. */
   readonly age_ms: Millis;
 }
 
@@ -40,9 +43,9 @@ interface Subject {
   readonly service: string;
   status: NodeReply["status"];
   reason: string | null;
-  /** When it last answered, or did not; null before that. */
+  /** When the last request succeeded or failed; null before the first result. */
   at: Millis | null;
-  /** The question that it has not answered yet. */
+  /** The in-flight request. */
   asking: Promise<void> | null;
   /** The timeout of the next request. */
   timeoutMs: Millis;
@@ -50,20 +53,20 @@ interface Subject {
 
 interface SurveyPorts {
   readonly node: NodeService;
-  /** Knows what others told of groups that this node does not host. */
+  /** Holds second-hand information about groups that this node does not host. */
   readonly router: Router;
   readonly clock: Clock;
-  /** Lets this node ask the others. */
+  /** Authenticates this node's requests to the other nodes. */
   readonly access: Access;
   readonly security: Security;
 }
 
-/** So many spaces are remembered from one look to the next. */
+/** The maximum number of spaces whose surveys are cached. */
 const spacesMax = 32;
 
-/** One for each space that is looked at, since nodes have a part in each that is its own. */
+/** One survey per space, because a node has a separate status in each space. */
 export class NodeSurveys {
-  /** The one that was asked for last is the last. */
+  /** In LRU order: the most recently used survey is last. */
   private readonly surveys = new Map<GroupId, NodeSurvey>();
 
   constructor(private readonly ports: SurveyPorts) {}
@@ -113,7 +116,7 @@ class NodeSurvey {
     return subject;
   }
 
-  /** Ends with the answer, or when there is none for too long. */
+  /** Resolves when the node responds, or after a short wait. */
   private ask(server: Server): Promise<void> {
     const { clock } = this.ports;
     const subject = this.subjectOf(server);
@@ -144,7 +147,7 @@ class NodeSurvey {
   }
 }
 
-/** Why an answer is no status of the node that was meant. */
+/** Why a response is not the status of the expected node. */
 function reasonIn({ status, body }: HttpAnswer): string {
   const refusal = status === 404 ? decodeError(body) : null;
   return refusal?.code === "NO_SPACE" ? "it does not know the space yet" : "another program listens there";

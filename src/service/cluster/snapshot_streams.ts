@@ -1,4 +1,6 @@
-/** Sends saved snapshots to clients: few at a time, encoded as fast as each client reads, and cancelled where it stops reading. */
+/**
+ * Streams saved snapshots to clients. Limits concurrency, encodes at each client's pace, and cancels stalled streams.
+ */
 import { ProaError } from "../../lib/errors.ts";
 import type { Clock, NodeService, OpenImage } from "../../node/mod.ts";
 import { SavedSnapshotEncoder } from "../../storage/saved_snapshot.ts";
@@ -18,7 +20,10 @@ export class SnapshotStreams {
 
   constructor(private readonly options: SnapshotStreamsOptions) {}
 
-  /** A snapshot of what the node has applied now, or as soon as no entry is applied in part. Rejects with OVERLOADED, STOPPING or NO_LEADER. */
+  /**
+   * Opens a snapshot of the applied state, as soon as no entry is partly applied. Rejects with OVERLOADED, STOPPING or
+   * NO_LEADER.
+   */
   async open(group = groupZero): Promise<SnapshotStream> {
     const { node, limits, clock } = this.options;
     while (!this.stopped && node.hosts(group) && node.view(group).isApplying) await nextTurn(clock);
@@ -44,22 +49,22 @@ export class SnapshotStreams {
     return stream;
   }
 
-  /** Cancels all that are being sent. */
+  /** Cancels all active streams. */
   stop(): void {
     this.stopped = true;
     for (const stream of [...this.streams]) stream.close();
   }
 }
 
-/** One snapshot. Its opener has to close it, or to read its stream to the end. */
+/** One snapshot. The caller must close it or read its stream to the end. */
 export class SnapshotStream {
-  /** What a client may call the file. */
+  /** The suggested file name. */
   readonly fileName: string;
   /** Runs before each slice. The stream fails with the error that it returns. */
   guard: () => ProaError | null = () => null;
   private readonly image: OpenImage;
   private readonly encoder: SavedSnapshotEncoder;
-  /** Encoded, and not read yet. */
+  /** Encoded chunks that the client has not read yet. */
   private encoded: Uint8Array<ArrayBuffer>[] = [];
   private ended = false;
   private closed = false;
@@ -85,7 +90,7 @@ export class SnapshotStream {
     this.encoder = new SavedSnapshotEncoder(
       { clusterId, cluster, nodeId, revision, keys, savedAt, version, ...contents },
       meta,
-      (bytes) => this.encoded.push(new Uint8Array(bytes)), // a copy: the encoder goes on in the same buffer
+      (bytes) => this.encoded.push(new Uint8Array(bytes)), // a copy: the encoder reuses its buffer
     );
   }
 
@@ -124,7 +129,7 @@ export class SnapshotStream {
     );
   }
 
-  /** Cancels it; its stream fails, so that no client takes it for complete. */
+  /** Cancels the snapshot. The stream fails, so that the client cannot mistake it for a complete one. */
   close(): void {
     if (this.closed) return;
     this.finish();

@@ -1,9 +1,9 @@
-/** The status of a node as it leaves the service port: each field under a name in snake_case. */
+/** The JSON form of a node's status, with field names in snake_case. */
 import type { NodeStatus, ReplicaStatus } from "../../node/mod.ts";
 import { groupZero, type ServedGroup } from "../group.ts";
 import type { Router } from "../routing/router.ts";
 
-/** The counters of the transport stand there twice: `messages_sent`, and `messagesSent` for programs that know that name. */
+/** Transport counters appear under two names: `messages_sent`, and `messagesSent` for backward compatibility. */
 export function statusJson(status: NodeStatus | ReplicaStatus): Readonly<Record<string, unknown>> {
   const twins = Object.entries(status.transport).map(([name, value]) => [snakeCase(name), value] as const);
   return { ...status, transport: { ...status.transport, ...Object.fromEntries(twins) } };

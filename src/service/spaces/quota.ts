@@ -1,13 +1,17 @@
-/** The quota of a space: its leader refuses what would add to a space that is full. What frees room passes, and so does all that reads. */
+/**
+ * Space quotas. The leader rejects writes that would grow a full space. Reads and writes that free space are allowed.
+ */
 import { ProaError } from "../../lib/errors.ts";
 import { groupZero, type ServedGroup } from "../group.ts";
 
-/** Why commands may not be proposed; null: they may. Without a quota, and where this node does not lead, it says nothing. */
+/**
+ * The error if `commands` would exceed the quota. Null otherwise, without a quota, or if this node is not the leader.
+ */
 export function quotaProblem({ node, group }: ServedGroup, commands: Uint8Array): ProaError | null {
   const space = group === groupZero ? null : node.spaces.byId(group);
   if (space === null || space.quotaBytes === 0) return null;
   const { role, bytes } = node.view(group);
-  // They add less than their own length, so that only a space that is nearly full has to look at what they replace.
+  // Commands add less than their own length, so the exact growth is computed only for a nearly full space.
   if (role !== "leader" || bytes + commands.length <= space.quotaBytes) return null;
   const growth = node.growthBy(group, commands);
   if (growth <= 0 || bytes + growth <= space.quotaBytes) return null;
@@ -23,7 +27,7 @@ export function quotaProblem({ node, group }: ServedGroup, commands: Uint8Array)
   );
 }
 
-/** Twice the quota; or more, where that would not be enough. */
+/** The suggested new quota: twice the current one, or more if needed. */
 function raised(quotaBytes: number, needed: number): number {
   return 2 * (needed > 2 * quotaBytes ? needed : quotaBytes);
 }

@@ -1,4 +1,4 @@
-/** What the members of spaces say of them, for a node that does not have them. */
+/** Fetches the status of spaces that this node does not host from their members. */
 import { isRecord } from "../../lib/json.ts";
 import type { GroupId, NodeId } from "../../raft/mod.ts";
 import type { Space } from "../../wire/mod.ts";
@@ -6,14 +6,14 @@ import { type Call, remainingMs } from "../call.ts";
 
 type Json = Readonly<Record<string, unknown>>;
 
-/** How long a member may take. Milliseconds. */
+/** The timeout for each member. Milliseconds. */
 const patienceMs = 500;
 
-/** By group, as `GET /v1/spaces` of a member has them; those of which none answers are missing. */
+/** The entries of the members' `GET /v1/spaces`, by group. Omits a space if none of its members responds. */
 export async function toldByHosts(call: Call, spaces: readonly Space[]): Promise<ReadonlyMap<GroupId, Json>> {
   const { node } = call.context;
   const told = new Map<GroupId, Json>();
-  if (call.forwardedTo !== undefined) return told; // the node that asks will ask the others, too
+  if (call.forwardedTo !== undefined) return told; // the calling node queries the other members itself
   const asked = new Set<NodeId>();
   for (let missing = spaces; missing.length > 0;) {
     const next = new Set(missing.flatMap(({ id }) => node.whereIs(id).find((host) => !asked.has(host)) ?? []));

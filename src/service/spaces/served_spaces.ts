@@ -1,4 +1,4 @@
-/** The spaces that this node can serve: which one a name means, and what its handlers work with. */
+/** Resolves the names of spaces, and holds the handler context of each space that this node serves. */
 import { ProaError } from "../../lib/errors.ts";
 import type { NodeService } from "../../node/mod.ts";
 import type { GroupId } from "../../raft/mod.ts";
@@ -6,16 +6,16 @@ import { defaultSpace } from "../../wire/mod.ts";
 import type { Access } from "../access/access.ts";
 import { groupZero } from "../group.ts";
 
-/** A space by its name and its group. */
+/** The name and group id of a space. */
 export interface NamedSpace {
   readonly name: string;
   readonly id: GroupId;
 }
 
-/** So many names an error lists. */
+/** The maximum number of names in an error message. */
 const namesMax = 20;
 
-/** What handlers work with in one space, as far as it has to end with the space. */
+/** The parts of a handler context that must be stopped when the space goes away. */
 interface Ending {
   readonly space: string;
   readonly watches: { stop(reason?: ProaError): void };
@@ -25,7 +25,7 @@ interface Ending {
 export interface ServedSpacesOptions<Context> {
   readonly node: NodeService;
   readonly access: Access;
-  /** Makes what handlers of a space work with, which this node hosts. */
+  /** Creates the handler context for a space that this node hosts. */
   readonly newContext: (space: NamedSpace) => Context;
 }
 
@@ -45,12 +45,12 @@ export class ServedSpaces<Context extends Ending> {
     return name === defaultSpace ? { name, id: groupZero } : this.options.node.spaces.named(name);
   }
 
-  /** Whether there is a group, as far as this node knows. */
+  /** Whether the group exists, as far as this node knows. */
   has(group: GroupId): boolean {
     return group === groupZero || this.options.node.spaces.byId(group) !== null;
   }
 
-  /** The same by the newest directory, where this node may lag. Rejects with NO_SPACE. */
+  /** Like {@link named}, but consults the latest directory in case this node lags. Rejects with NO_SPACE. */
   async find(name: string): Promise<NamedSpace> {
     const known = this.named(name);
     if (known !== null) return known;
@@ -60,7 +60,7 @@ export class ServedSpaces<Context extends Ending> {
     return found;
   }
 
-  /** What handlers of `space` work with; this node must host it. */
+  /** The handler context of `space`, which this node must host. */
   contextOf(space: NamedSpace): Context {
     let context = this.contexts.get(space.id);
     if (context === undefined) this.contexts.set(space.id, (context = this.options.newContext(space)));
@@ -86,7 +86,7 @@ export class ServedSpaces<Context extends Ending> {
     const context = this.contexts.get(group);
     if (context === undefined) return;
     this.contexts.delete(group);
-    const reason = this.has(group) ? undefined : this.unknown(context.space); // else another node has it, or will
+    const reason = this.has(group) ? undefined : this.unknown(context.space); // else another node hosts it, or will
     context.watches.stop(reason);
     context.events.stop(reason);
   }

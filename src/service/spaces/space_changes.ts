@@ -1,4 +1,4 @@
-/** How the directory of spaces is changed and read: on any node, for a client that may do it. */
+/** Reads and changes the directory of spaces, on any node, for authorized clients. */
 import { ByteWriter } from "../../lib/byte_writer.ts";
 import { invalidRequest, ProaError } from "../../lib/errors.ts";
 import { isSpaceName, spaceNameProblem } from "../../lib/space_name.ts";
@@ -22,14 +22,14 @@ import { groupZero } from "../group.ts";
 import { operation } from "../operation.ts";
 import { awaitSpaceVoters } from "./space_voters.ts";
 
-/** What a client says of a space that is made or changed. */
+/** The settings in a request that creates or changes a space. */
 export interface SpaceWishes {
-  /** Null: those of `default`, whichever they come to be. */
+  /** Null: follow the voters of `default`, including later changes. */
   readonly voters?: readonly NodeId[] | null | undefined;
   readonly quotaBytes?: number | undefined;
 }
 
-/** Resolves once this node knows the new space; its members found it then. */
+/** Resolves once this node knows the new space. Its members then create the group. */
 export async function createSpace(call: Call, name: string, wishes: SpaceWishes): Promise<GroupId> {
   const refuse = (why: string, hint?: string): ProaError =>
     invalidRequest(`create the space ${JSON.stringify(name.slice(0, 64))}`, why, hint);
@@ -63,13 +63,13 @@ export async function changeSpace(call: Call, name: string, wishes: SpaceWishes)
   return voters === undefined || (await awaitSpaceVoters(call, (space) => space.id === id)).length === 0;
 }
 
-/** Removes the space with all that is in it. */
+/** Removes the space and all of its data. */
 export async function removeSpace(call: Call, name: string): Promise<void> {
   const { id } = await newestSpace(call, name, "remove");
   await change(call, name, { kind: "remove", id });
 }
 
-/** As new as every change that was acknowledged before. Throws NOT_FOUND, and INVALID_REQUEST for `default`. */
+/** Reads a space linearizably. Throws NOT_FOUND, or INVALID_REQUEST for `default`. */
 async function newestSpace(call: Call, name: string, action: string): Promise<Space> {
   if (name === defaultSpace) {
     throw invalidRequest(
@@ -94,13 +94,13 @@ export function noSuchSpace(name: string, action: string): ProaError {
   );
 }
 
-/** The voters of the cluster, as new as every change that was acknowledged before: they found a space that names none. */
+/** Reads the cluster's voters linearizably. They are the initial voters of a space that specifies none. */
 async function votersOfDefault(call: Call): Promise<readonly NodeId[]> {
   await newestRevision({ ...call, caller: ownCaller });
   return call.context.node.status(groupZero).members.voters;
 }
 
-/** In ascending order. A node has a space only as a member of the cluster. */
+/** Returns the voters in ascending order. Each must be a member of the cluster. */
 function checkedVoters(
   { context }: Call,
   voters: readonly NodeId[] | null,

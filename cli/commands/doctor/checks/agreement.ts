@@ -11,9 +11,9 @@ interface Shared {
   /** Sorts the preferred value first. Among equals, the most common value is preferred. */
   readonly order?: (a: string, b: string) => number;
   readonly many: string;
-  /** What follows from it. */
+  /** The consequence of the difference. */
   readonly so: string;
-  /** For a node that differs from most. */
+  /** The fix for a node that differs from the majority. */
   readonly fix: (found: Examination, odd: { readonly id: number; readonly usual: string }) => string;
 }
 

@@ -1,4 +1,4 @@
-/** Certificates that end soon, those of nodes and the one that the doctor itself shows. */
+/** Certificates that expire soon: those of the nodes, and the doctor's own client certificate. */
 import type { Examination } from "../examination.ts";
 import { nodesText, type Finding, type Severity } from "../finding.ts";
 import type { CertificateReport } from "../../../client/machine_report.ts";
@@ -7,7 +7,7 @@ import { backdateMs, isMemberName } from "../../../../src/net/tls/member_certifi
 import { instantText } from "../../../../src/net/tls/instant.ts";
 
 const dayMs = 86_400_000;
-/** Time to make new ones and to bring them to all machines. */
+/** Leaves enough time to issue new certificates and distribute them to all machines. */
 const soonMs = 30 * dayMs;
 const verySoonMs = 3 * dayMs;
 
@@ -22,7 +22,7 @@ export function certificateFindings({ machines, ownCertificate, reports, isManag
   const servers = reports[0]?.servers.map(
     ({ id, replicate, service }) => `${id},${replicate ?? "HOST:PORT"},${service}`,
   );
-  // One authority, or one certificate for several nodes, is one thing to renew.
+  // A CA or certificate that several nodes share produces one finding.
   const findings = [...Map.groupBy(ending, ({ kind, name, until }) => `${kind} ${name} ${until}`).values()].flatMap(
     (group): readonly Finding[] => {
       const [first] = group;

@@ -2,7 +2,7 @@
 import type { Examination } from "../examination.ts";
 import { nodesText, type Finding } from "../finding.ts";
 
-/** Far more than clocks differ that anything keeps in order. Milliseconds. */
+/** Far more than the skew between synchronised clocks. Milliseconds. */
 const differenceMin = 1000;
 
 interface Clock {

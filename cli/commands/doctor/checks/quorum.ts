@@ -44,7 +44,7 @@ function votersFinding(found: Examination, missing: readonly NodeRow[]): readonl
   return voters < 3 ? [tooFew(found)] : [];
 }
 
-/** A cluster that was made so: one node is a choice, two are worse than one. */
+/** Fewer than three voters are configured. One voter may be intended; two are less available than one. */
 function tooFew(found: Examination): Finding {
   const { voters } = found.view;
   const message =
@@ -93,10 +93,10 @@ function mendMissing(found: Examination, missing: readonly NodeRow[]): string {
   const [first] = missing;
   const server = found.reports[0]?.servers.find(({ id }) => id === first?.id);
   const [, host = "HOST", port = "PORT"] = /^(.*):(\d+)$/.exec(server?.replicate ?? "") ?? [];
-  return `nc -vz ${host} ${port}`; // on the leader's machine: what keeps the two apart is outside of both
+  return `nc -vz ${host} ${port}`; // run on the leader's machine: the fault is in the network
 }
 
-/** Whether something listens there and says nothing, as a paused process does. */
+/** Whether the node accepts connections but does not respond, like a paused process. */
 function isSilent({ silent }: Examination, { service }: NodeRow): boolean {
   return silent.some(({ endpoint, reason }) => endpoint === service && !/refused/i.test(reason));
 }

@@ -6,12 +6,12 @@ import { nodesText, type Finding } from "../finding.ts";
 import { restartWith } from "../fixes.ts";
 import { quoteLine } from "../../../../src/lib/shell_quote.ts";
 
-/** Room for a snapshot beside the old one, and for the log that grows meanwhile: twice what there is, and this. Bytes. */
+/** A node needs twice its data plus this much, for a second snapshot and for log growth meanwhile. Bytes. */
 const roomBytesMin = 256 * 1024 * 1024;
-/** A disk that is fuller than this fills up soon, unless much is left all the same. */
+/** A disk with a smaller free share is reported, unless the absolute free space is still large. */
 const freeShareMin = 0.1;
 const freeBytesMuch = 10 * 1024 * 1024 * 1024;
-/** A node keeps some for files and peers: with fewer there is no room for a hundred clients. */
+/** A node reserves descriptors for files and peers. A lower limit leaves room for fewer than 100 clients. */
 const descriptorsMin = 256;
 const descriptorsShareMax = 0.8;
 
@@ -29,13 +29,13 @@ export function resourceFindings(found: Examination): readonly Finding[] {
 interface Group {
   readonly nodes: readonly number[];
   readonly here: boolean;
-  /** That of the first node. */
+  /** The report of the group's first node. */
   readonly machine: MachineReport;
   /** `node 2 on db2`. */
   readonly text: string;
 }
 
-/** Nodes on one machine have one problem, not one each. */
+/** Groups the nodes by machine, so that each machine produces one finding. */
 function onEachMachine({ here }: Examination, known: readonly Known[]): readonly Group[] {
   const groups = Map.groupBy(known, ([id, { machine }]) => machine ?? `node ${id}`);
   return [...groups.values()].flatMap((members) => {

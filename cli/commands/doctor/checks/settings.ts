@@ -5,9 +5,9 @@ import { nodesText, type Finding } from "../finding.ts";
 import { restartWith } from "../fixes.ts";
 import { isLoopbackName, parseHost } from "../../../../src/lib/hosts.ts";
 
-/** File systems that forget everything when their machine stops. */
+/** File systems that lose all data when the machine stops. */
 const inMemory = new Set(["tmpfs", "ramfs"]);
-/** Those on which locks and fsync are what another machine makes of them. */
+/** File systems whose locks and fsync depend on a remote server. */
 const onNetwork = new Set(["nfs", "cifs", "smb", "smb2", "9p"]);
 
 interface Rule {
@@ -52,7 +52,7 @@ const rules: readonly Rule[] = [
   },
   {
     applies: ({ id, start }, { roundTrips }) =>
-      isOpen(start.replicate) && (roundTrips.get(id) ?? 0) > start.electionTimeoutMs / 4, // on one machine that is load, which passes
+      isOpen(start.replicate) && (roundTrips.get(id) ?? 0) > start.electionTimeoutMs / 4, // on loopback it is only load
     says: (nodes) => `the election timeout is too short for the latency to ${nodes}: it should be ten round trips`,
     fix: (found, id) => restartWith(found, id, "--election-timeout 2s --heartbeat 200ms"),
   },
@@ -81,7 +81,7 @@ export function settingFindings(found: Examination): readonly Finding[] {
   });
 }
 
-/** Whether other machines reach what listens there. */
+/** Whether the listen address is reachable from other machines. */
 function isOpen(address: string): boolean {
   const host = parseHost(address);
   return host === null || !isLoopbackName(host.name);

@@ -6,7 +6,7 @@ import { unavailableText } from "../../../../src/lib/cluster_health.ts";
 
 const common = { nodes: [], here: false } as const;
 
-/** From this share of its quota on a space is called nearly full. */
+/** A space counts as nearly full from this share of its quota. */
 const nearlyFull = 0.9;
 
 export function spaceFindings({
