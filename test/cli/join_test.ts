@@ -3,7 +3,7 @@ import { expect, test } from "bun:test";
 import { runningCluster } from "../../cli/commands/node/join.ts";
 import { ProaError } from "../../src/lib/errors.ts";
 import { writeIdentity } from "../../src/storage/identity.ts";
-import { desertedEndpoint, foreignNode, ok, withServers } from "../client/foreign_server.ts";
+import { desertedEndpoint, foreignNode, ok, refusal, withServers } from "../client/foreign_server.ts";
 import type { ForeignServer } from "../client/foreign_server.ts";
 import { inTempDirectory } from "../helpers/temp_directory.ts";
 
@@ -79,3 +79,21 @@ test("a directory of another cluster is refused, and so is an endpoint that is n
       );
     });
   }));
+
+for (const [status, code, reported] of [
+  [401, "UNAUTHORIZED", "no such user"],
+  [404, "NOT_FOUND", "no such user"],
+  [400, "INVALID_REQUEST", "the second error"],
+] as const) {
+  test(`a cluster with users responds to the request for its members with ${status}`, () =>
+    inTempDirectory((directory) => {
+      const server = foreignNode(({ path }) =>
+        path === "/api/status"
+          ? refusal(401, { code: "UNAUTHORIZED", message: "no such user" })
+          : refusal(status, { code, message: "the second error" }),
+      );
+      return withServers([server], async ({ endpoint }) => {
+        expect(await refused(endpoint, 5, directory)).toContain(reported);
+      });
+    }));
+}

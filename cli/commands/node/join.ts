@@ -4,6 +4,7 @@ import { join } from "node:path";
 import { HttpClient } from "../../../src/client/http/client.ts";
 import { parseJson } from "../../../src/lib/json.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
+import { sleep } from "../../../src/lib/sleep.ts";
 import type { Server } from "../../../src/raft/mod.ts";
 import { readIdentity } from "../../../src/storage/mod.ts";
 import type { NodeService } from "../../../src/node/mod.ts";
@@ -17,8 +18,9 @@ export interface RunningCluster {
   readonly servers: readonly Server[];
 }
 
-/** The timeout for the endpoints, in milliseconds. */
-const patienceMs = 5000;
+/** The timeout for `proa etcd`, which has no --timeout flag. Milliseconds. */
+const timeoutMsDefault = 30_000;
+const retryMs = 200;
 
 /**
  * The cluster at `endpoints`. If no endpoint responds and the node has joined before, uses the cluster recorded in
@@ -83,17 +85,27 @@ export function keepJoinedServers(
 export async function statusOf(
   endpoints: readonly string[],
   clusterKeyFile: string | undefined,
-  timeoutMs = patienceMs,
+  timeoutMs = timeoutMsDefault,
 ): Promise<Status> {
-  const client = new HttpClient({ endpoints, deadline: performance.now() + timeoutMs, trace: () => undefined });
+  const deadline = performance.now() + timeoutMs;
+  const client = new HttpClient({ endpoints, deadline, trace: () => undefined });
   const request = { method: "GET", doing: "join the cluster" } as const;
   // Older builds have only the status route, which requires a user once users are enabled.
-  const { body, endpoint } = await client.read({ ...request, path: "/api/status" }).catch((error: unknown) => {
+  const { body, endpoint } = await client.read({ ...request, path: "/api/status" }).catch(async (error: unknown) => {
     if (!(error instanceof ProaError) || error.code !== "UNAUTHORIZED") throw error;
     const headers = {
       "x-proa-cluster-key": clusterKeyFile === undefined ? "none" : readClusterKey(clusterKeyFile).fingerprint,
     };
-    return client.read({ ...request, path: "/v1/join/members", headers }).catch(() => Promise.reject(error));
+    for (; ; await sleep(retryMs)) {
+      try {
+        return await client.read({ ...request, path: "/v1/join/members", headers });
+      } catch (failure) {
+        const code = failure instanceof ProaError ? failure.code : null;
+        if (code === "UNAUTHORIZED" || code === "NOT_FOUND") throw error;
+        // A node has just responded, so refused connections probably mean a restart. The client does not retry those.
+        if (code !== "UNREACHABLE" || performance.now() + 2 * retryMs > deadline) throw failure;
+      }
+    }
   });
   const status = joinMembers.safeParse(parseJson(body)).data;
   const refuse = (reason: string): ProaError =>
