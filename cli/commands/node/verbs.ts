@@ -3,6 +3,7 @@ import { resolve } from "node:path";
 import type { Context } from "../../context.ts";
 import { clientOf } from "../../client/client.ts";
 import { endpointsOf } from "../../client/endpoints.ts";
+import { secureRequests } from "../../client/security.ts";
 import { table } from "../../output/table.ts";
 import { isRecord, parseJson } from "../../../src/lib/json.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
@@ -52,6 +53,7 @@ export function verifiedProcess(data: string, recorded: NodeFile): Pick<NodeFile
 export async function showNode({ data }: { readonly data: string | undefined }, context: Context): Promise<void> {
   const { output, deadline } = context;
   const endpoints = data === undefined ? endpointsOf(context).slice(0, 1) : [placeOf(nodeOf(data, context.runtime))];
+  if (data !== undefined) await useAdministratorCertificate(data, context);
   const client = clientOf(context, { endpoints, deadline });
   const answer = await client.read({ method: "GET", path: "/api/status", doing: "ask the node for its status" });
   const status = parseJson(answer.body);
@@ -61,6 +63,17 @@ export async function showNode({ data }: { readonly data: string | undefined }, 
     });
   }
   output.result(status, () => factLines(status));
+}
+
+/** Connects with the files in the `pki` directory of a managed node. The current context may be for another cluster. */
+async function useAdministratorCertificate(data: string, context: Context): Promise<void> {
+  const { globals } = context;
+  if (globals.tls !== undefined && globals.context === undefined) return;
+  const { PkiDirectory } = await import("../../../src/server/managed/pki_directory.ts");
+  const pki = new PkiDirectory(data);
+  if (!pki.has("member.json") || !pki.has("root.crt")) return;
+  const tls = { ca: pki.path("ca.crt"), cert: pki.path("root.crt"), key: pki.path("root.key") };
+  await secureRequests({ ...context, globals: { ...globals, tls } });
 }
 
 /** One line for each fact, the nested ones as JSON: nothing that the node says is left out. */
