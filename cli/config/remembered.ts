@@ -23,6 +23,9 @@ const schema = {
   }),
 };
 
+/** The TLS checks of `proa etcd`, separated by commas. They are not inherited, so a restart must specify them again. */
+const protectionsKey = "etcd.protections";
+
 /** Adds the remembered settings to `settled`. Throws USAGE for a change that would open the peer port. */
 export function inheritSettings(data: string, settled: Map<NodeSettingName, Sourced>): void {
   const source = pathIn(data);
@@ -42,9 +45,19 @@ export function inheritSettings(data: string, settled: Map<NodeSettingName, Sour
   }
 }
 
-/** Requires the lock of the data directory. */
-export function rememberSettings(values: NodeValues): void {
-  const settings: Record<string, string> = {};
+/** Whether the last start had a node certificate, and the protections that `proa etcd` last recorded. */
+export function rememberedTls(data: string): { readonly hasCert: boolean; readonly protections: readonly string[] } {
+  const stored = readStateJson(pathIn(data), schema) ?? {};
+  const text = stored[protectionsKey];
+  return { hasCert: "tls.cert" in stored, protections: typeof text === "string" ? text.split(",") : [] };
+}
+
+/** Requires the lock of the data directory. `proa node start` passes no `protections` and keeps the recorded ones. */
+export function rememberSettings(
+  values: NodeValues,
+  protections = values.insecure === true ? [] : rememberedTls(values.data).protections,
+): void {
+  const settings: Record<string, string> = protections.length > 0 ? { [protectionsKey]: protections.join() } : {};
   for (const name of groups.flatMap(({ names }) => names)) {
     if (values[name] === undefined) continue;
     const setting = settingOf(name);

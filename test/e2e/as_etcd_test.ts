@@ -145,6 +145,7 @@ siteTest(
 
     // The defaults name localhost:2380, but the member starts at the addresses of its own flags.
     await site.run(proa, "snapshot", "restore", "backup.db", "--data-dir=m2");
+    expect(() => mkdirSync(site.path("m2/member/snap"), { recursive: true })).toThrow("ENOTDIR");
     await site.startCluster(proaAsEtcd, [2]);
     await site.etcdctl(2, "member", "add", "m3", `--peer-urls=${site.peerUrl(3)}`);
     site.start("m3", [proaAsEtcd, ...site.flags(3, [2, 3]), "--initial-cluster-state=existing"]);
@@ -173,13 +174,43 @@ siteTest("settings that cannot be honoured are refused before anything is create
   expect(readdirSync(site.directory)).not.toContain("m1");
 });
 
+siteTest("a restart may add protection, and drops it only with PROA_INSECURE", async (site) => {
+  const plain = ["--data-dir=m1", `--listen-client-urls=http://${site.host(1)}:2379`];
+  plain.push(`--listen-peer-urls=http://${site.host(1)}:2380`, `--listen-metrics-urls=http://${site.host(1)}:2381`);
+  const certificate = ["--cert-file=server.crt", "--key-file=server.key"];
+  const clientTls = [...plain, `--listen-client-urls=${site.clientUrl(1)}`, ...certificate];
+  const full = [...site.flags(1, [1]), "--peer-cert-allowed-cn=peer", `--client-cert-allowed-hostname=${site.host(4)}`];
+  const starts = async (flags: readonly string[], env = {}): Promise<void> => {
+    site.start("m1", [proaAsEtcd, ...flags], { env: { ...process.env, ...env } });
+    await site.untilHealthy(1);
+    await site.stop("m1");
+  };
+  const refuses = async (flags: readonly string[], dropped: string): Promise<void> => {
+    const { status, stderr } = await site.attempt(proaAsEtcd, ...flags);
+    expect([status, stderr]).toEqual([2, expect.stringContaining(dropped)]);
+  };
+  await starts(clientTls);
+  await refuses(plain, "client TLS");
+  await refuses([...plain, ...certificate, `--listen-metrics-urls=https://${site.host(1)}:2381`], "client TLS");
+  await starts(full);
+  await refuses([...clientTls, "--trusted-ca-file=client-ca.crt", "--peer-cert-allowed-cn=peer"], "peer names");
+  await refuses(clientTls, "peer TLS");
+  await refuses([...site.flags(1, [1]), "--trusted-ca-file=", "--client-cert-auth=false"], "client certificates");
+  await refuses([...full, "--client-cert-allowed-hostname="], "client names");
+  await starts(plain, { PROA_INSECURE: "true" });
+  await starts(plain);
+});
+
 siteTest("etcd cannot start an empty member on proa's data", async (site) => {
   await site.startCluster(proaAsEtcd, [1]);
   await site.stop("m1");
   const createEtcdData = (): unknown => mkdirSync(site.path("m1/member/snap"), { recursive: true });
   expect(createEtcdData).toThrow("ENOTDIR");
 
-  // A restored directory has no such protection until its first start.
+  const recovered = await site.run(proa, "node", "recover", "--data=m1", "--yes");
+  expect(recovered).toContain("proa etcd --data-dir m1");
+  expect(createEtcdData).toThrow("ENOTDIR");
+
   rmSync(site.path("m1/member"));
   createEtcdData();
   expect((await site.attempt(proaAsEtcd, ...site.flags(1, [1]))).stderr).toContain("data of both proa and etcd");
@@ -188,12 +219,15 @@ siteTest("etcd cannot start an empty member on proa's data", async (site) => {
 siteTest("a member that lost its data is refused, and a removed member exits", async (site) => {
   const members = [1, 2, 3];
   await site.startCluster(proaAsEtcd, members);
+  await site.etcdctl(3, "put", "k", "v");
   await site.stop("m3");
   rmSync(site.path("m3"), { recursive: true });
   // With another token the member computes another cluster ID, as it does in every restored cluster.
   const { stderr } = await site.attempt(proaAsEtcd, ...site.flags(3, members), "--initial-cluster-token=other");
   expect(stderr).toContain("etcdctl member remove 3");
   expect(readdirSync(site.directory)).not.toContain("m3");
+  const sameCluster = await site.attempt(proaAsEtcd, ...site.flags(3, members));
+  expect(sameCluster.stderr).toMatch(/another data directory.*\nhint: .*etcdctl member remove 3/);
 
   for (const member of [1, 2]) await site.untilHealthy(member);
   await site.etcdctl(1, "member", "remove", "3");

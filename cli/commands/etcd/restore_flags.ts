@@ -9,17 +9,17 @@ const names = ["name", "dataDir", "initialCluster", "initialClusterToken", "init
 
 type Target = Partial<Pick<NodeSettingValues, "id" | "servers" | "data">> & { readonly token: string };
 
-/** Returns `options` unchanged if they contain none of etcdutl's flags. */
+/** `isEtcdMember` in the result is true if `options` contain any of etcdutl's flags. */
 export function withEtcdutlFlags<T extends Target & Record<(typeof names)[number], string | undefined>>(
   options: T,
   env: Environment,
-): T {
+): T & { readonly isEtcdMember: boolean } {
   const given = names.flatMap((name) => {
     const text = options[name];
     return text === undefined ? [] : [{ name: kebabCase(name), text, source: `--${kebabCase(name)}` }];
   });
   const [first] = given;
-  if (first === undefined) return options;
+  if (first === undefined) return { ...options, isEtcdMember: false };
   if ((options.id ?? options.servers ?? options.data) !== undefined || options.token !== "") {
     throw usage(
       `${first.source} cannot be combined with --id, --servers, --data or --token`,
@@ -28,5 +28,5 @@ export function withEtcdutlFlags<T extends Target & Record<(typeof names)[number
   }
   const flags = new EtcdFlags(given);
   const { self, servers, token } = initialClusterOf(flags, env);
-  return { ...options, id: self.id, servers, token, data: dataDirectoryOf(flags) };
+  return { ...options, id: self.id, servers, token, data: dataDirectoryOf(flags), isEtcdMember: true };
 }

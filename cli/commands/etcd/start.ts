@@ -3,10 +3,8 @@ import { resolve } from "node:path";
 import { ProaError } from "../../../src/lib/errors.ts";
 import { isLoopbackName } from "../../../src/lib/hosts.ts";
 import { formatHostPort } from "../../../src/local/server_list.ts";
-import type { NodeTlsSettings } from "../../../src/net/tls/node_tls.ts";
 import type { Node } from "../../../src/node/mod.ts";
 import { parseAddress } from "../../../src/server/addresses.ts";
-import type { EtcdListenAddress } from "../../../src/server/settings.ts";
 import { hasIdentity } from "../../../src/storage/mod.ts";
 import type { NodeSettingValues } from "../../config/node_settings.ts";
 import { sourcedSettings } from "../../config/resolve.ts";
@@ -19,17 +17,14 @@ import { lockOutEtcd, refuseEtcdData } from "./data_directory.ts";
 import { type EtcdFlags, usage } from "./flags.ts";
 import { dataDirectoryOf, nameOf } from "./initial_cluster.ts";
 import { entryOf } from "./membership.ts";
+import { protectionsOf, refuseWeakerRestart, type SecuredPorts } from "./protections.ts";
 import { clientTlsOf, peerTlsOf, refuseUnenforced, selfSignerOf } from "./security.ts";
 import { readFlags } from "./sources.ts";
 import { logWriterOf, retentionOf, tuningOf } from "./tuning.ts";
 import { defaultClientUrl, listenersOf, type MemberUrl, memberUrl, peerListenerOf } from "./urls.ts";
 
-interface Ports {
+interface Ports extends SecuredPorts {
   readonly peer: MemberUrl;
-  readonly listeners: readonly EtcdListenAddress[];
-  readonly clientTls: NodeTlsSettings | null;
-  /** For the peer port and the service port. */
-  readonly peerTls: NodeTlsSettings | null;
 }
 
 export async function startAsEtcd(argv: readonly string[], context: Context): Promise<void> {
@@ -43,6 +38,7 @@ export async function startAsEtcd(argv: readonly string[], context: Context): Pr
   refuseEtcdData(data);
   refuseUnsupported(flags);
   const ports = await portsOf(flags, context.env);
+  if (!isInsecure(context.env)) refuseWeakerRestart(data, flags, ports);
   const settings = { ...tuningOf(flags), ...networkOf(flags, ports), data };
   const { clusterId, ...entry } = hasIdentity(data) ? {} : await entryOf(flags, ports.peerTls, context.env);
   const variant = variantOf(flags, ports, clusterId);
@@ -50,17 +46,27 @@ export async function startAsEtcd(argv: readonly string[], context: Context): Pr
   try {
     await startNodeWith({ ...settings, ...entry, ...unset, newCa: false, exitWithParent: false, variant }, context);
   } catch (error) {
-    const hint = error instanceof ProaError ? hintFor(error) : null;
-    throw error instanceof ProaError && hint !== null
-      ? new ProaError(error.code, error.message, { hint, cause: error })
-      : error;
+    throw withEtcdHint(error);
   }
 }
 
-/** Replaces hints that name flags of `proa node start`. */
+/** Replaces hints that name `proa node start` or its flags. */
+function withEtcdHint(error: unknown): unknown {
+  if (!(error instanceof ProaError)) return error;
+  const hint = hintFor(error);
+  return hint === null ? error : new ProaError(error.code, error.message, { hint, cause: error });
+}
+
 function hintFor({ code, hint }: ProaError): string | null {
   if (code === "PORT_BUSY")
     return "a member needs its listen URLs and a service port, by default the peer port + 1000; see PROA_SERVERS in docs/guides/migrating_from_etcd.md";
+  const replaced = /proa cluster remove (\d+)/.exec(hint ?? "")?.[1];
+  if (code === "DATA_FOREIGN" && replaced !== undefined) {
+    return (
+      "start the member on its original directory; if that is lost, run etcdctl member remove " +
+      `${Number(replaced).toString(16)}, then etcdctl member add, and start it on an empty directory`
+    );
+  }
   if (hint?.includes("--cluster-key-file") !== true) return null;
   return "use https peer URLs, set PROA_CLUSTER_KEY_FILE on every member, or accept the risk with PROA_INSECURE=true";
 }
@@ -89,7 +95,7 @@ async function portsOf(flags: EtcdFlags, env: Environment): Promise<Ports> {
   if (!isLoopbackName(peer.host)) {
     refuseUnenforced(flags, "peer");
     const isLocalOnly = listeners.every(({ host, serves }) => serves === "metrics" || isLoopbackName(host));
-    if (isLocalOnly && sourcedSettings({ typed: {}, env, file: null }).get("insecure")?.value !== true) {
+    if (isLocalOnly && !isInsecure(env)) {
       throw usage(
         `Clients are limited to loopback, but the service port would accept any client on ${peer.host}`,
         "use https peer URLs, or accept this with PROA_INSECURE=true",
@@ -97,6 +103,10 @@ async function portsOf(flags: EtcdFlags, env: Environment): Promise<Ports> {
     }
   }
   return { listeners, peer, clientTls, peerTls: null };
+}
+
+function isInsecure(env: Environment): boolean {
+  return sourcedSettings({ typed: {}, env, file: null }).get("insecure")?.value === true;
 }
 
 function networkOf(flags: EtcdFlags, { peer, listeners, peerTls }: Ports): Partial<NodeSettingValues> {
@@ -127,6 +137,9 @@ function variantOf(flags: EtcdFlags, { listeners, clientTls, peerTls }: Ports, c
   return {
     writeLog: logWriterOf(flags),
     stopStatus: 0, // etcd's systemd units treat 143 as a failure.
+    protections: protectionsOf(flags, { listeners, clientTls, peerTls }),
+    explain: withEtcdHint,
+    reword: (line) => line.replaceAll("--cluster-key-file", "PROA_CLUSTER_KEY_FILE"),
     adapt(settings, logger) {
       for (const note of flags.notes) logger.log("warn", note);
       if (flags.unused.length > 0)

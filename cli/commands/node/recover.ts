@@ -5,6 +5,7 @@ import { resolve } from "node:path";
 import type { Context } from "../../context.ts";
 import { canAsk, isYes } from "../../input/yes.ts";
 import { err } from "../../output/output.ts";
+import { etcdMemberFiles, etcdStartCommand } from "../etcd/data_directory.ts";
 import { certaintyFacts, certaintyText } from "../snapshot/certainty.ts";
 import { copyImage } from "../snapshot/contents.ts";
 import { notePausedBackups } from "../snapshot/scheduled.ts";
@@ -64,7 +65,7 @@ export async function recoverNode({ data, servers, yes }: RecoverRequest, { runt
         lock?.release(); // Windows renames no directory with an open file in it, nor one on which a node has started since
         lock = null;
       },
-      carriedFiles,
+      [...carriedFiles, ...etcdMemberFiles(directory)],
     );
     confirmDone(survivor, { data, directory, kept, clusterId, self, contents }, output);
   } finally {
@@ -133,7 +134,7 @@ function confirmDone(survivor: Survivor, made: Recovered, output: Context["outpu
   const { data, directory, kept, clusterId, self } = made;
   const { store, last, identity } = survivor;
   const { cluster, nodeId } = identity;
-  const next = startCommand(self, { cluster, data });
+  const next = etcdStartCommand(data) ?? startCommand(self, { cluster, data });
   const facts = {
     directory,
     old_directory: kept,

@@ -6,12 +6,11 @@ import { endpointsOf } from "../../client/endpoints.ts";
 import { surveyAll } from "../../client/survey.ts";
 import { type Context, timeoutMsDefault } from "../../context.ts";
 import { clusterSource } from "../snapshot/download.ts";
-import { verifiedProcess } from "./verbs.ts";
+import { restartCommand, verifiedProcess } from "./verbs.ts";
 import type { HttpClient } from "../../../src/client/http/client.ts";
 import type { NodeReport } from "../../../src/client/node_status.ts";
 import { assess, spareVoters } from "../../../src/lib/cluster_health.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
-import { quoteWord } from "../../../src/lib/shell_quote.ts";
 import { sleep } from "../../../src/lib/sleep.ts";
 import { findNode, stopNode } from "../../../src/local/node_process.ts";
 import {
@@ -56,7 +55,7 @@ export async function repairNode({ data }: { readonly data: string }, context: C
     const lines = [
       `repaired node ${id} (spaces: ${result.repaired.join(", ")}); its old data is in ${result.old_data}`,
       ...result.kept.map((space) => `kept space ${space} as it was: it has no quorum without this node`),
-      `start the node as usual, for example: proa node start --data ${quoteWord(data)}`,
+      `start the node as usual, for example: ${restartCommand(data)}`,
     ];
     context.output.confirmation({ id, ...result }, lines.join("\n"));
   } finally {

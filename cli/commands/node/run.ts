@@ -14,7 +14,7 @@ import { journalMarks } from "../../process/journal.ts";
 import { serviceManager } from "../../process/service_manager.ts";
 import { exitOfSignal, StopSignals } from "../../process/stop_signals.ts";
 import { CorruptError, ProaError } from "../../../src/lib/errors.ts";
-import type { Logger } from "../../../src/lib/logger.ts";
+import type { Logger, LogLevel } from "../../../src/lib/logger.ts";
 import { defaultLimits, type Node, type NodeLimits, smallMemoryLimits } from "../../../src/node/mod.ts";
 import type { NodeTlsSettings } from "../../../src/net/tls/node_tls.ts";
 import type { Disposals } from "../../../src/lib/disposals.ts";
@@ -48,6 +48,12 @@ export interface Variant {
   readonly writeLog: ((line: string) => void) | null;
   /** The exit status after a graceful shutdown. */
   readonly stopStatus: number;
+  /** The TLS checks to record in `security.json`. */
+  readonly protections: readonly string[];
+  /** Adapts the hint of an error that ends the running node. */
+  explain(error: unknown): unknown;
+  /** Adapts a log line that names a flag of `proa node start`. */
+  reword(line: string): string;
   adapt(settings: NodeSettings, logger: Logger): NodeSettings;
   beforeListening(node: Node): Promise<void>;
 }
@@ -62,13 +68,14 @@ export async function runNode(
   const { data } = values;
   const { variant } = options;
   const marked = journalMarks(env);
-  crashOnUncaughtError({ json: values.logFormat === "json" || output.mode !== "table", data, marked });
+  crashOnUncaughtError({ json: values.logFormat === "json" || output.mode !== "table", data, marked, variant });
   const signals = new StopSignals().first.then((signal) => variant?.stopStatus ?? exitOfSignal[signal]);
   const ended = Promise.race(options.exitWithParent ? [signals, endOfInput().then(() => 0)] : [signals]);
   const isNew = !hasIdentity(data);
   if (isNew) refuseEtcdDirectory(data);
   let id = isNew ? (options.configuration.atStart.id ?? null) : values.id;
-  const logger = new NodeLog({ ...values, id }, variant?.writeLog ?? ((line, level) => err(marked(line, level))));
+  const write = variant?.writeLog ?? ((line: string, level: LogLevel) => err(marked(line, level)));
+  const logger = new NodeLog({ ...values, id }, (line, level) => write(variant?.reword(line) ?? line, level));
   process.on("SIGHUP", () => void reloadConfiguration(options.configuration, logger));
   const manager = await serviceManager(runtime, env, logger);
   const managed = managedOptions(values, options, context, logger);
@@ -86,7 +93,7 @@ export async function runNode(
       ({ id } = node);
       logger.configure({ id });
       if (values.insecure !== true) await refuseOpenPeerPort(node);
-      rememberSettings(values);
+      rememberSettings(values, variant?.protections);
       await variant?.beforeListening(node);
       if (join !== null) keepJoinedServers(data, join, node);
     },
@@ -230,13 +237,15 @@ function crashOnUncaughtError({
   json,
   data,
   marked,
+  variant,
 }: {
   readonly json: boolean;
   readonly data: string;
   readonly marked: ReturnType<typeof journalMarks>;
+  readonly variant: Variant | undefined;
 }): void {
   const crash = (error: unknown): void => {
-    const { text, exit } = errorReport(explained(error, data), json);
+    const { text, exit } = errorReport(explained(variant?.explain(error) ?? error, data), json);
     err(marked(text, "error"));
     process.exit(exit);
   };

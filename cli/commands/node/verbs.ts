@@ -4,6 +4,7 @@ import type { Context } from "../../context.ts";
 import { clientOf } from "../../client/client.ts";
 import { endpointsOf } from "../../client/endpoints.ts";
 import { secureRequests } from "../../client/security.ts";
+import { etcdStartCommand } from "../etcd/data_directory.ts";
 import { table } from "../../output/table.ts";
 import { isRecord, parseJson } from "../../../src/lib/json.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
@@ -103,6 +104,11 @@ export function nodeOf(data: string, runtime: Context["runtime"]): NodeFile {
   const node = readNodeFile(directory);
   if (node !== null && directoryInUse({ runtime, directory })) return node;
   throw new ProaError("NOT_FOUND", `Cannot find a node in ${directory}: none runs there`, {
-    hint: `start one with: proa node start --data ${quoteWord(data)}`,
+    hint: `start one with: ${restartCommand(data)}`,
   });
+}
+
+/** The command that starts the node of a data directory, without the node's other flags. */
+export function restartCommand(data: string): string {
+  return etcdStartCommand(data) ?? `proa node start --data ${quoteWord(data)}`;
 }

@@ -8,14 +8,17 @@ import { placesOf } from "../../config/places.ts";
 import { resolveNode } from "../../config/resolve.ts";
 import type { Context } from "../../context.ts";
 import { err } from "../../output/output.ts";
+import { etcdStartCommand, lockOutEtcd } from "../etcd/data_directory.ts";
 import { copyImage, missingSpaces, storeOf, withBackup } from "./contents.ts";
 import { readEtcdSnapshot } from "./etcd_snapshot.ts";
 import { spaceFileName } from "./facts.ts";
 import { notePausedBackups, withLocalBackup } from "./scheduled.ts";
 import type { Store } from "../../../src/kv/mod.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
+import { quoteLine } from "../../../src/lib/shell_quote.ts";
 import { formatHostPort } from "../../../src/local/server_list.ts";
 import { type EntryId, type GroupId, newMembership, type Membership } from "../../../src/raft/mod.ts";
+import { authorityIn } from "../../../src/service/join/join_records.ts";
 import {
   createRestoredDirectory,
   type MissingSpace,
@@ -34,6 +37,8 @@ export interface RestoreRequest extends Partial<NodeSettingValues> {
   readonly markCompacted: boolean;
   readonly skipHashCheck: boolean;
   readonly config: string | undefined;
+  /** Whether the node will be started with `proa etcd`. */
+  readonly isEtcdMember: boolean;
 }
 
 /** The state of one space, and the log position at which it was saved. */
@@ -51,7 +56,7 @@ interface Loaded {
 }
 
 export async function restoreSnapshot(
-  { file, token, withoutAuth, bumpRevision, markCompacted, skipHashCheck, ...typed }: RestoreRequest,
+  { file, token, withoutAuth, bumpRevision, markCompacted, skipHashCheck, isEtcdMember, ...typed }: RestoreRequest,
   context: Context,
 ): Promise<void> {
   const { runtime, output, env } = context;
@@ -103,6 +108,7 @@ export async function restoreSnapshot(
       others: kept.map((space) => restored(space.id, space.saved)),
     },
   );
+  if (isEtcdMember) lockOutEtcd(directory);
   const { revision, keyCount: keys } = main.store;
   const spaces = kept.map(({ name }) => name);
   const unpinned = kept.filter(({ voters }) => voters !== null).map(({ name }) => name);
@@ -118,6 +124,24 @@ export async function restoreSnapshot(
     },
     `restored ${what} to ${values.data}, for node ${String(id)} of the new cluster ${clusterId}`,
   );
+  noteNextStep(main.store, { ...values, config: typed.config, isEtcdMember }, output);
+}
+
+function noteNextStep(
+  { rules, records }: Store,
+  { data, cert, config, isEtcdMember }: NodeValues & Pick<RestoreRequest, "config" | "isEtcdMember">,
+  output: Context["output"],
+): void {
+  // A cluster that was created with --init has its CA in the backup, and enables TLS by itself.
+  if (rules.enabled && cert === undefined && authorityIn(records) === null) {
+    const flag = isEtcdMember ? "https URLs" : "--cert";
+    output.note(
+      `proa: warning: the cluster has users, but a backup holds no TLS settings: without ${flag}, the node serves plain HTTP`,
+    );
+  }
+  const file = config === undefined ? [] : ["--config", config];
+  const next = etcdStartCommand(data) ?? quoteLine(["proa", "node", "start", "--data", data, ...file]);
+  output.note(`start the node with this command and its other flags: ${next}`);
 }
 
 function loadFile(file: string, { skipHashCheck = false } = {}): Promise<Loaded> {
