@@ -39,6 +39,7 @@ test(
       }
       expect(await must(cluster, `snapshot save ${file}`)).toMatch(/of the space far\n.*of the space near\n/);
       await must(cluster, `snapshot save --all ${file}.all`);
+      expect(await must(cluster, `snapshot info ${file}.all`)).toContain("space     far: revision 2, 1 keys");
       await cluster.kill(far);
       const partial = { spaces: [{ space: "default" }, { space: "near", keys: 1 }], missing: [{ space: "far" }] };
       const saved = await cluster.proa(["snapshot", "save", file, "--json", "--timeout", "2s"]);
@@ -55,6 +56,7 @@ test(
       const all = await cluster.proa(["snapshot", "save", "--all", `${file}.all`, "--json", "--timeout", "2s"]);
       const kept = join(`${file}.all`, "far.snapshot.old");
       expect([all.status, jsonObject(all.stdout), existsSync(kept)]).toMatchObject([3, { previous: [kept] }, true]);
+      expect(jsonObject(await must(cluster, `snapshot info ${file}.all --json`))).toMatchObject(partial);
       const fromAll = `snapshot restore ${file}.all --id 1 --servers 1,127.0.0.1:4001 --data ${file}.e --json`;
       expect(jsonObject(await must(cluster, fromAll))).toMatchObject({ spaces: ["near"], missing: partial.missing });
 

@@ -50,7 +50,7 @@ const info = command({
   summary: "Verify a backup and list its spaces, users and settings",
   description:
     "Verifies every checksum and the digest. If the file is corrupt or truncated, reports the position and exits " +
-    "with 9.",
+    "with 9. FILE may also be a directory that save --all wrote.",
   timeLimit: "step",
   args: {
     file: required(text, "a backup of proa or a snapshot of etcd 3.4 to 3.6, also compressed with gzip or zstd"),

@@ -1,12 +1,14 @@
 /** `proa snapshot info`: verifies a backup and lists its contents. */
+import { existsSync } from "node:fs";
+import { join } from "node:path";
 import type { Context } from "../../context.ts";
 import { missingSpaces, storeOf, withBackup } from "./contents.ts";
 import { readEtcdSnapshot } from "./etcd_snapshot.ts";
-import { sizeText, snapshotFacts } from "./facts.ts";
+import { sizeText, type SnapshotFacts, snapshotFacts, spaceFileName } from "./facts.ts";
 import { withLocalBackup } from "./scheduled.ts";
 import type { Store } from "../../../src/kv/mod.ts";
-import { CorruptError } from "../../../src/lib/errors.ts";
-import type { BackupFile, FileBytes, SavedSnapshot } from "../../../src/storage/mod.ts";
+import { CorruptError, ProaError } from "../../../src/lib/errors.ts";
+import type { BackupFile, FileBytes, MissingSpace, SavedSnapshot } from "../../../src/storage/mod.ts";
 import { defaultSettings, defaultSpace, settingNames } from "../../../src/wire/mod.ts";
 
 interface Description {
@@ -14,12 +16,27 @@ interface Description {
   readonly rows: readonly (readonly [name: string, value: string])[];
 }
 
+/** A verified backup. `store` belongs to the space that `main` describes. */
+interface Contents {
+  readonly space: string;
+  readonly main: SnapshotFacts;
+  readonly store: Store | null;
+  readonly others: ReadonlyMap<string, SnapshotFacts>;
+  readonly missing: readonly MissingSpace[];
+  readonly digest: string;
+}
+
 export async function showSnapshot({ file }: { readonly file: string }, context: Context): Promise<void> {
   await withLocalBackup(file, context, (path, chosen) => showFile(path, chosen, context));
 }
 
 async function showFile(path: string, file: string, { output }: Context): Promise<void> {
-  const { info, rows } = await withBackup(path, { proa: describeBackup, etcd: describeEtcdSnapshot });
+  const { info, rows } = existsSync(join(path, spaceFileName(defaultSpace)))
+    ? describeBackup(await readDirectory(path))
+    : await withBackup(path, {
+        proa: (backup, digest) => describeBackup(contentsOf(backup, digest)),
+        etcd: describeEtcdSnapshot,
+      });
   output.result({ file, ok: true, ...info }, () =>
     rows.map(([name, value]) => (value === "" ? "" : `${name.padEnd(9)} ${value}\n`)).join(""),
   );
@@ -33,14 +50,43 @@ function describeEtcdSnapshot(file: FileBytes): Description {
   return { info, rows: Object.entries(info).map(([name, value]) => [name, [value].flat().join(", ")]) };
 }
 
-function describeBackup({ main, others, missing: recorded }: BackupFile, digest: string): Description {
-  const store = readableStore(main);
+function contentsOf({ main, others, missing }: BackupFile, digest: string): Contents {
+  return {
+    space: main.facts.space ?? defaultSpace,
+    main: snapshotFacts(main),
+    store: readableStore(main),
+    others: new Map([...others].map(([space, saved]) => [space, snapshotFacts(saved)])),
+    missing,
+    digest,
+  };
+}
+
+/** Verifies the files of a directory from `save --all` that a restore would read. */
+async function readDirectory(directory: string): Promise<Contents> {
+  const read = (file: string): Promise<Contents> =>
+    withBackup(file, {
+      proa: contentsOf,
+      etcd() {
+        throw new ProaError("USAGE", `${file} is a snapshot of etcd`, { hint: "specify that file, not its directory" });
+      },
+    });
+  const first = await read(join(directory, spaceFileName(defaultSpace)));
+  const others = new Map(first.others);
+  const digests = [first.digest];
+  for (const { name } of first.store?.spaces.list ?? []) {
+    const file = join(directory, spaceFileName(name));
+    if (!existsSync(file)) continue;
+    const { main, digest } = await read(file);
+    others.set(name, main);
+    digests.push(digest);
+  }
+  return { ...first, others, digest: digests.join() };
+}
+
+function describeBackup({ space: name, main, store, others, missing: recorded, digest }: Contents): Description {
   const info = {
-    ...snapshotFacts(main),
-    spaces: [[main.facts.space ?? defaultSpace, main] as const, ...others].map(([space, saved]) => ({
-      space,
-      ...snapshotFacts(saved),
-    })),
+    ...main,
+    spaces: [[name, main] as const, ...others].map(([space, facts]) => ({ space, ...facts })),
     missing: store === null ? recorded : missingSpaces(store, others, recorded),
     users: store === null ? null : [...store.rules.users.keys()],
     roles: store === null ? null : [...store.rules.roles.keys()],
