@@ -7,8 +7,8 @@ export function refusedDirectory(id: NodeId, { membership }: Readonly<RaftState>
   const unused = 1 + Math.max(id, ...membersOf(membership), ...membership.retired);
   return new ProaError(
     "DATA_FOREIGN",
-    `Cannot run as node ${id}: the cluster has registered another data directory, and this one lacks the log and ` +
-      `vote of node ${id}`,
+    `Cannot run as node ${id}: the cluster has registered another data directory, and this one does not hold ` +
+      `the log and vote of node ${id}`,
     {
       hint:
         "start it on its original directory; if that is lost, replace the node by one with an id that was never " +

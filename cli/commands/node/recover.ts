@@ -161,7 +161,7 @@ function confirmDone(survivor: Survivor, made: Recovered, output: Context["outpu
 
 function refuseEmpty({ last, leftOut }: Survivor, data: string): void {
   if (last.index > 0) return;
-  const damage = leftOut.length === 0 ? "" : `, and its contents are damaged: ${leftOut.join("; ")}`;
+  const damage = leftOut.length === 0 ? "" : `, and its contents are corrupt: ${leftOut.join("; ")}`;
   throw new ProaError("NOT_FOUND", `Cannot recover ${data}: its log is empty${damage}`, {
     hint: "look at the directories of the other nodes",
   });
@@ -195,7 +195,7 @@ function riskOf(survivor: Survivor, spaces: readonly SpaceSurvivor[]): string {
     `node ${String(identity.nodeId)} of cluster "${identity.cluster}" has ${keysOf(survivor)}, and its log ends at term ${String(last.term)}, index ${String(last.index)}`,
     certaintyText(survivor),
     ...spacesText(survivor, spaces),
-    ...(leftOut.length === 0 ? [] : [`damaged, and left out: ${leftOut.join("; ")}`]),
+    ...(leftOut.length === 0 ? [] : [`corrupt, and left out: ${leftOut.join("; ")}`]),
     "may be lost: writes that were acknowledged and never reached this node",
     "safe only if the quorum is permanently lost: stop all other nodes of the old cluster, and do not start them " +
       "again",
@@ -208,7 +208,7 @@ function spacesText({ store }: Survivor, spaces: readonly SpaceSurvivor[]): read
     const found = spaces.find(({ space }) => space.id === id)?.survivor;
     if (found === undefined || found.last.index === 0)
       return `the space ${name} is lost: this node did not host it, or had received none of its data`;
-    const damage = found.leftOut.length === 0 ? "" : `; damaged, and left out: ${found.leftOut.join("; ")}`;
+    const damage = found.leftOut.length === 0 ? "" : `; corrupt, and left out: ${found.leftOut.join("; ")}`;
     return `the space ${name} has ${keysOf(found)}; ${certaintyText(found)}${damage}`;
   });
 }

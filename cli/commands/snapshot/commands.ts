@@ -70,7 +70,7 @@ const restore = command({
   summary: "Restore a backup into the data directory of a new node",
   description:
     "Run it once for each node, with the same file and server list, then start the nodes. It restores all spaces with their keys, history and leases, " +
-    "and the users and settings. Spaces that the backup lacks are named. The new cluster's id is derived from the file, the name, the members and --token, " +
+    "and the users and settings. It reports spaces that are missing from the backup. The new cluster's id is derived from the file, the name, the members and --token, " +
     "so use a different --token to restore the same file for the same members again. " +
     "The data directory must be empty or missing. FILE may also be a directory that save --all wrote, an S3 address, or the value of backup_to, which stands for its newest backup.",
   timeLimit: "step",

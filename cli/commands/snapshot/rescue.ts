@@ -36,7 +36,7 @@ export function directorySource(data: string, only: string | null, { runtime }: 
 
 function reportOf(data: string, survivor: Survivor): ReadReport {
   const { leftOut, last } = survivor;
-  const reasons = leftOut.length === 0 ? "" : `: it lacks ${leftOut.join("; ")}`;
+  const reasons = leftOut.length === 0 ? "" : `; left out: ${leftOut.join("; ")}`;
   if (last.index === 0) {
     throw new ProaError("NOT_FOUND", `Cannot save ${data}: its log is empty${reasons}`, {
       hint: "no write has reached this node: look at the directories of the others",
@@ -53,7 +53,7 @@ function corruptionOf(directory: string, { leftOut, last, alarm }: Survivor): Pr
     });
   }
   if (leftOut.length === 0) return null;
-  return new ProaError("DATA_CORRUPT", `Cannot save all of ${directory}: it lacks ${leftOut.join("; ")}`, {
+  return new ProaError("DATA_CORRUPT", `Cannot save all of ${directory}: left out ${leftOut.join("; ")}`, {
     hint: `the file holds everything up to index ${String(last.index)}; the directory of another node may have more`,
   });
 }

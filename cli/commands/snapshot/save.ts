@@ -63,7 +63,7 @@ export async function saveSnapshot({ file, consistency, data, all }: SaveRequest
   const elsewhere = data === undefined ? "--consistency stale" : "--data and the directory of another node";
   throw new ProaError(
     data === undefined ? "NO_QUORUM" : "NOT_FOUND",
-    `The backup is incomplete: it lacks these spaces: ${missing.map((one) => one.space).join(", ")}`,
+    `The backup is incomplete: these spaces are missing: ${missing.map((one) => one.space).join(", ")}`,
     { hint: `everything else was saved; to save a missing space, try --space NAME with ${elsewhere}` },
   );
 }
@@ -104,7 +104,9 @@ async function saveToFile(file: string, source: SnapshotSource, context: Context
     savedText(main, isStdout ? "" : ` to ${file}`),
     ...others.map((one) => savedText(one, ` of the space ${one.space}`)),
     ...(users === undefined || users === 0 ? [] : [`saved ${String(users)} users, their roles, and the settings`]),
-    ...(previous === undefined ? [] : [`kept the previous file as ${previous}: it has a space that this one lacks`]),
+    ...(previous === undefined
+      ? []
+      : [`kept the previous file as ${previous}: it has a space that is missing from the new file`]),
   ].join("\n");
   if (globals.space !== null)
     output.note(`only the space ${globals.space} is saved; with no space selected, the file holds the whole cluster`);

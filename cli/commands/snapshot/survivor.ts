@@ -142,7 +142,7 @@ class SurvivorReader {
     const { first, last } = log.bounds(group);
     const committed = log.committed(group)?.index ?? 0;
     if (log.damagedFrame !== null)
-      this.leftOut.push(`the entries after frame ${String(log.damagedFrame)} of raft.db-wal, which is damaged`);
+      this.leftOut.push(`the entries after frame ${String(log.damagedFrame)} of raft.db-wal, which is corrupt`);
     const from = this.last.index + 1;
     if (from > last) return;
     if (from < first)
