@@ -1,4 +1,7 @@
-/** What `proa node recover` does: makes a new cluster of one from a survivor's directory, once a yes was given to what may be lost. */
+/**
+ * `proa node recover`: creates a single-node cluster from a surviving node's directory, after the operator has
+ * confirmed the possible data loss.
+ */
 import { randomBytes } from "node:crypto";
 import { existsSync, realpathSync } from "node:fs";
 import { resolve } from "node:path";
@@ -25,7 +28,7 @@ import {
   type RestoredGroup,
 } from "../../../src/storage/mod.ts";
 
-/** How the node is secured. A recovery must not bring it back with less. */
+/** The node's security settings and certificates, which a recovery must keep. */
 const carriedFiles = ["security.json", "pki"];
 /** The cluster name of a node that is started without `--cluster`. */
 const clusterDefault = "proa";
@@ -38,8 +41,8 @@ export interface RecoverRequest {
 
 export async function recoverNode({ data, servers, yes }: RecoverRequest, { runtime, output }: Context): Promise<void> {
   const path = resolve(data);
-  const directory = existsSync(path) ? realpathSync(path) : path; // a link goes on to lead to the node's data
-  let lock = lockUsedDirectory({ runtime, directory }); // no node starts on it while the question is open
+  const directory = existsSync(path) ? realpathSync(path) : path; // a symbolic link must still point to the data
+  let lock = lockUsedDirectory({ runtime, directory }); // no node may start while the prompt is open
   try {
     resumeReplacement(directory);
     const { survivor, spaces } = readSurvivors(runtime, directory, { isLocked: lock !== null, isWanted: () => true });
@@ -56,13 +59,13 @@ export async function recoverNode({ data, servers, yes }: RecoverRequest, { runt
     else output.note(risk);
 
     lock ??= lockDirectory({ runtime, directory });
-    const clusterId = randomBytes(16).toString("hex"); // two survivors never make the same cluster
+    const clusterId = randomBytes(16).toString("hex"); // two recovered nodes must not share a cluster id
     const kept = replaceDirectory(
       directory,
       (fresh) => {
         createRestoredDirectory({ runtime, directory: fresh }, clusterOfOne(survivor, spaces, { clusterId, self }));
         if (process.platform !== "win32") return;
-        lock?.release(); // Windows renames no directory with an open file in it, nor one on which a node has started since
+        lock?.release(); // Windows cannot rename a directory with open files, which also excludes a new node
         lock = null;
       },
       [...carriedFiles, ...etcdMemberFiles(directory)],
@@ -73,7 +76,7 @@ export async function recoverNode({ data, servers, yes }: RecoverRequest, { runt
   }
 }
 
-/** What the new directory is made of. */
+/** The contents of the new data directory. */
 function clusterOfOne(
   survivor: Survivor,
   spaces: readonly SpaceSurvivor[],
@@ -120,10 +123,10 @@ function spacesFacts({ store }: Survivor, spaces: readonly SpaceSurvivor[]): Spa
 }
 
 interface Recovered {
-  /** As it was typed. */
+  /** The path as given on the command line. */
   readonly data: string;
   readonly directory: string;
-  /** Where the old directory is. */
+  /** The new path of the old directory. */
   readonly kept: string;
   readonly clusterId: string;
   readonly self: Server;
@@ -167,7 +170,7 @@ function refuseEmpty({ last, leftOut }: Survivor, data: string): void {
   });
 }
 
-/** Where the node listens: as `--servers` says, else as its latest process did, else as the log has it. */
+/** The node's addresses: from `--servers`, else from its last process, else from the log. */
 function addressOf(
   { identity: { nodeId }, membership }: Survivor,
   { directory, data, servers }: Pick<RecoverRequest, "data" | "servers"> & { readonly directory: string },
@@ -181,14 +184,14 @@ function addressOf(
     if (own === undefined) throw refuse(`it belongs to node ${String(nodeId)}, which the server list does not name`);
     return { id: nodeId, replicate: formatHostPort(own.replicate), service: formatHostPort(own.service) };
   }
-  const latest = readNodeFile(directory); // there after a crash; it knows of an address that only flags have named
+  const latest = readNodeFile(directory); // left by a crash; may hold an address that only flags specified
   if (latest?.id === nodeId) return { id: nodeId, replicate: latest.replicate, service: latest.service };
   const known = membership.servers.find(({ id }) => id === nodeId);
   if (known === undefined) throw refuse(`it does not record the address of node ${String(nodeId)}`);
   return known;
 }
 
-/** What the operator decides on, one fact a line. */
+/** The text of the confirmation prompt, one fact per line. */
 function riskOf(survivor: Survivor, spaces: readonly SpaceSurvivor[]): string {
   const { identity, last, leftOut } = survivor;
   return [
@@ -202,7 +205,7 @@ function riskOf(survivor: Survivor, spaces: readonly SpaceSurvivor[]): string {
   ].join("\n");
 }
 
-/** A line for each space besides `default`: one that the node did not have is lost. */
+/** One line for each space other than `default`. A space that the node did not host is lost. */
 function spacesText({ store }: Survivor, spaces: readonly SpaceSurvivor[]): readonly string[] {
   return store.spaces.list.map(({ id, name }) => {
     const found = spaces.find(({ space }) => space.id === id)?.survivor;
@@ -217,7 +220,7 @@ function keysOf({ store: { keyCount } }: Survivor): string {
   return keyCount === 1 ? "1 key" : `${String(keyCount)} keys`;
 }
 
-/** Returns after a yes. Throws USAGE after any other answer, and where nobody can be asked. */
+/** Returns if the operator confirms. Throws USAGE otherwise, or if no prompt is possible. */
 async function confirm(
   risk: string,
   { data, servers, isAskable }: Omit<RecoverRequest, "yes"> & { readonly isAskable: boolean },

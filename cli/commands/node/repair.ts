@@ -31,10 +31,10 @@ interface Job {
   readonly identity: Identity;
 }
 
-/** The other replicas of a space. */
+/** The state of the other replicas of a space. */
 interface Source {
   readonly leader: NodeReport;
-  /** The highest term of any of them. */
+  /** The highest term among those replicas. */
   readonly term: number;
 }
 

@@ -1,4 +1,4 @@
-/** What `proa node stop` and `proa node status` do to a node that another process runs. */
+/** Implements `proa node stop` and `proa node status`, which act on a node in another process. */
 import { resolve } from "node:path";
 import type { Context } from "../../context.ts";
 import { clientOf } from "../../client/client.ts";
@@ -15,7 +15,7 @@ import { defaultDataDirectory } from "../../../src/local/paths.ts";
 import { quoteWord } from "../../../src/lib/shell_quote.ts";
 import { directoryInUse } from "../../../src/storage/mod.ts";
 
-/** Ends the node that serves a data directory. */
+/** Stops the node that uses a data directory. */
 export async function stopNodeOf(
   { data: given, force }: { readonly data: string | undefined; readonly force: boolean },
   { runtime, output, deadline, env }: Context,
@@ -41,7 +41,7 @@ export async function stopNodeOf(
   );
 }
 
-/** The process that may be signalled. The recorded pid can belong to another process if the node runs in a container. */
+/** The process to signal. If the node runs in a container, the recorded pid can belong to another process. */
 export function verifiedProcess(data: string, recorded: NodeFile): Pick<NodeFile, "id" | "pid"> {
   const pid = lockHolder(resolve(data), recorded.pid);
   if (pid !== null) return { id: recorded.id, pid };
@@ -50,7 +50,7 @@ export function verifiedProcess(data: string, recorded: NodeFile): Pick<NodeFile
   });
 }
 
-/** Prints the node's own view. */
+/** Prints the status that one node reports. */
 export async function showNode({ data }: { readonly data: string | undefined }, context: Context): Promise<void> {
   const { output, deadline } = context;
   const endpoints = data === undefined ? endpointsOf(context).slice(0, 1) : [placeOf(nodeOf(data, context.runtime))];
@@ -66,7 +66,10 @@ export async function showNode({ data }: { readonly data: string | undefined }, 
   output.result(status, () => factLines(status));
 }
 
-/** Connects with the files in the `pki` directory of a managed node. The current context may be for another cluster. */
+/**
+ * Connects with the files in the `pki` directory of a managed node, unless flags specify certificates. The current
+ * context may belong to another cluster.
+ */
 async function useAdministratorCertificate(data: string, context: Context): Promise<void> {
   const { globals } = context;
   if (globals.tls !== undefined && globals.context === undefined) return;
@@ -77,7 +80,7 @@ async function useAdministratorCertificate(data: string, context: Context): Prom
   await secureRequests({ ...context, globals: { ...globals, tls } });
 }
 
-/** One line for each fact, the nested ones as JSON: nothing that the node says is left out. */
+/** One line for each status field, with nested values as JSON. No field is omitted. */
 function factLines(status: Readonly<Record<string, unknown>>): string {
   const rows = Object.entries(status).map(([name, value]) => [
     name,
@@ -86,7 +89,7 @@ function factLines(status: Readonly<Record<string, unknown>>): string {
   return table([{ title: "FACT" }, { title: "VALUE" }], rows);
 }
 
-/** Where this machine reaches it. */
+/** The service address at which this machine reaches the node. */
 function placeOf({ service, serviceHere = service }: NodeFile): string {
   return serviceHere;
 }

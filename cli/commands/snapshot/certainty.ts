@@ -1,4 +1,4 @@
-/** What of a survivor's store was committed for certain, and what follows: as JSON has it, and in words. */
+/** Reports which part of a survivor's store is known to be committed, as JSON fields and as text. */
 import type { Survivor } from "./survivor.ts";
 
 export function certaintyFacts({ certain, last, leftOut, alarm }: Survivor): Readonly<Record<string, unknown>> {

@@ -1,4 +1,4 @@
-/** `proa snapshot`: the whole store as one file, and a new cluster from such a file. */
+/** `proa snapshot`: saves, verifies and restores backups. */
 import { command, flag, option, optional, optionOr, required } from "../../parser/command.ts";
 import { nodeSettingFlags } from "../../config/node_settings.ts";
 import { pathText } from "../../parser/home_path.ts";

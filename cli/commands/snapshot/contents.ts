@@ -16,7 +16,7 @@ const corruptHint = "the file is corrupt or truncated: use another copy, or save
 const otherFileHint =
   "specify a complete file from proa snapshot save; for exports and dumps of other stores, use proa kv import";
 
-/** What to do with a backup of proa, which is verified, and with a snapshot of etcd, which is not yet. */
+/** The handler for each format. A backup of proa is already verified; a snapshot of etcd is not. */
 interface BackupReaders<T> {
   proa(backup: BackupFile, digest: string): T;
   etcd(file: FileBytes): T;
@@ -60,7 +60,9 @@ export function storeOf(saved: SavedSnapshot): Store {
   return store;
 }
 
-/** The spaces that the store of `default` lists and `present` lacks, with the `recorded` reason if there is one. */
+/**
+ * The spaces that the store of `default` lists but that are not in `present`, each with its `recorded` reason if any.
+ */
 export function missingSpaces(
   { spaces }: Store,
   present: ReadonlyMap<string, unknown>,

@@ -47,12 +47,12 @@ async function listSpaces(client: HttpClient, query: string): Promise<readonly s
   } catch (error) {
     if (!(error instanceof ProaError)) throw error;
     if (error.code === "UPGRADE_NEEDED") return []; // a build without spaces
-    if (error.code === "INVALID_REQUEST" && query !== "") return listSpaces(client, ""); // one without stale listings
+    if (error.code === "INVALID_REQUEST" && query !== "") return listSpaces(client, ""); // no stale listings yet
     throw error;
   }
 }
 
-/** Throws UNREACHABLE when the node breaks off, or pauses for longer than `pauseMs`. */
+/** Throws UNREACHABLE if the transfer is interrupted, or stalls for longer than `pauseMs`. */
 async function* piecesOf(
   body: ReadableStream<Uint8Array>,
   { endpoint, pauseMs }: { readonly endpoint: string; readonly pauseMs: number },

@@ -1,10 +1,10 @@
-/** The beginning and the end of a saved snapshot that went by: they say what it holds. Keeps nothing of what is between. */
+/** Keeps the first and last bytes of a streamed snapshot, which hold its metadata, and discards the rest. */
 import { CorruptError } from "../../../src/lib/errors.ts";
 import type { FileBytes } from "../../../src/storage/mod.ts";
 
-/** More than the head of any snapshot, with all members. */
+/** Exceeds the header of any snapshot, including the member list. */
 const firstBytesMax = 256 * 1024;
-/** More than its checksums and the digest. */
+/** Exceeds the trailing checksums and the digest. */
 const lastBytesMax = 4096;
 
 export class SnapshotEnds implements FileBytes {

@@ -1,4 +1,4 @@
-/** What a saved snapshot says about itself, as JSON has it. */
+/** The metadata of a saved snapshot, with the field names of the JSON output. */
 import type { SavedSnapshot } from "../../../src/storage/mod.ts";
 
 export interface SnapshotFacts {
@@ -9,7 +9,7 @@ export interface SnapshotFacts {
   readonly term: number;
   readonly revision: number;
   readonly keys: number;
-  /** Of the store, without what frames it in the file. */
+  /** The size of the store's data, excluding the framing of the file. */
   readonly bytes: number;
   readonly saved_at: string;
   readonly version: string;

@@ -160,7 +160,9 @@ function loadFile(file: string, { skipHashCheck = false } = {}): Promise<Loaded>
   });
 }
 
-/** Loads one file per space. `default.snapshot` may itself be a backup of several spaces, which the other files complete. */
+/**
+ * Loads one file per space. `default.snapshot` may itself hold several spaces; the other files add to or replace them.
+ */
 async function loadDirectory(directory: string): Promise<Loaded> {
   const first = await loadFile(join(directory, spaceFileName(defaultSpace)));
   const others = new Map(first.others);

@@ -1,4 +1,4 @@
-/** `proa snapshot save`: writes every space that is available, and names those that are not. */
+/** `proa snapshot save`: writes every available space, and reports the unavailable spaces. */
 import { existsSync, mkdirSync, realpathSync, renameSync } from "node:fs";
 import { join } from "node:path";
 import type { Context } from "../../context.ts";
@@ -135,7 +135,7 @@ async function saveToDirectory(directory: string, source: SnapshotSource, contex
   };
   const { saved, missing } = await saveSpaces(source, save, context, null);
   const spaces = saved.map((one) => ({ space: one.space, file: fileOf(one.space), ...factsOf(one) }));
-  // A restore would take the file of an earlier run for a part of this backup.
+  // A restore would mistake a file from an earlier run for part of this backup.
   const outdated = missing.map(({ space }) => fileOf(space)).filter((file) => existsSync(file));
   const previous = outdated.map(setAside);
   const text = [
@@ -155,7 +155,7 @@ async function saveSpaces(
 ): Promise<Outcome> {
   const outcome: Outcome = { saved: [await save(defaultSpace)], missing: [] };
   const skip = (space: string, error: unknown): [] => {
-    if (!(error instanceof ProaError) || error.code === "LOCAL_RESOURCE") throw error; // the target has failed
+    if (!(error instanceof ProaError) || error.code === "LOCAL_RESOURCE") throw error; // writing the backup failed
     const missing = { space, reason: error.message };
     outcome.missing.push(missing);
     encoder?.skipSpace(missing);
@@ -188,7 +188,10 @@ async function readSpace(
   return { space, snapshot, report };
 }
 
-/** An incomplete backup must not overwrite what may be the last copy of a space. Returns its new name. */
+/**
+ * An incomplete backup must not overwrite the last copy of a space. Returns the new name of the previous file if it was
+ * kept.
+ */
 function keepIfMoreComplete(file: string, { saved, missing }: Outcome): string | undefined {
   if (missing.length === 0 || !existsSync(file)) return undefined;
   const bytes = openFileBytes(file);

@@ -60,8 +60,8 @@ export async function listAt({ address }: { readonly address: string }, context:
 }
 
 /**
- * Calls `work` with a local path for `address`, and with the address of the chosen file. A target of scheduled backups
- * stands for its newest backup. A file in S3 is downloaded to a temporary directory.
+ * Calls `work` with a local path for `address`, and with the address of the chosen file. For a target of scheduled
+ * backups, the newest backup is chosen. A file in S3 is downloaded to a temporary directory.
  */
 export async function withLocalBackup<T>(
   address: string,
@@ -91,7 +91,7 @@ async function withDownload<T>(
   const remove = (): void => {
     if (directory !== null) rmSync(directory, { recursive: true, force: true });
   };
-  process.once("exit", remove); // a signal ends the process there
+  process.once("exit", remove); // a signal skips the finally block
   try {
     directory = mkdtempSync(join(tmpdir(), "proa-snapshot-"));
     const file = join(directory, name);

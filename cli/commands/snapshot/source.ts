@@ -8,7 +8,7 @@ export interface SnapshotSource {
   read(space: string, take: (bytes: Uint8Array) => void): Promise<ReadReport | null>;
 }
 
-/** What a source has to say about a space that it read. */
+/** The source's report on a space that it has read. */
 export interface ReadReport {
   readonly facts: Readonly<Record<string, unknown>>;
   readonly text: string;

@@ -1,6 +1,6 @@
 /**
- * The store of a node that does not run, built of all that its data directory holds: the newest snapshot that is whole, and the log
- * after it to its end. Says what of it is certain, and what could not be used. Changes nothing there.
+ * Rebuilds the store of a stopped node from its data directory: the newest intact snapshot, followed by the rest of the
+ * log. Reports which entries are known to be committed, and which data was unusable. Does not modify the directory.
  */
 import { existsSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -25,25 +25,31 @@ import { decodeMembership, defaultSpace, payloadProblem, type Space } from "../.
 export interface Survivor {
   readonly identity: Identity;
   readonly store: Store;
-  /** The last entry that the store has. */
+  /** The last entry applied to the store. */
   readonly last: EntryId;
-  /** The configuration there. */
+  /** The membership as of `last`. */
   readonly membership: Membership;
-  /** Up to here a majority had it: nothing of that is ever undone. What follows may have been replaced, or never acknowledged. */
+  /**
+   * The last position known to be committed. Later entries may have been overwritten on other nodes, or never
+   * acknowledged.
+   */
   readonly certain: { readonly index: Index; readonly revision: number };
-  /** What is on the disk, or was, and is not in the store; empty if nothing is. */
+  /** Describes the corrupt or missing data that is not in the store; empty if there is none. */
   readonly leftOut: readonly string[];
   /** The alarm that quarantined the node because of this space. */
   readonly alarm: Alarm | null;
 }
 
-/** What is left of a space besides `default`. */
+/** The recovered state of a space other than `default`. */
 export interface SpaceSurvivor {
   readonly space: Space;
   readonly survivor: Survivor;
 }
 
-/** `isLocked`: whether the caller holds the directory. Throws a `ProaError`: NOT_FOUND, DATA_LOCKED, DATA_CORRUPT or LOCAL_RESOURCE. */
+/**
+ * `isLocked` means that the caller holds the directory lock. Throws a `ProaError`: NOT_FOUND, DATA_LOCKED, DATA_CORRUPT
+ * or LOCAL_RESOURCE.
+ */
 export function readSurvivor(
   runtime: Pick<Runtime, "openSqlite">,
   directory: string,
@@ -52,7 +58,7 @@ export function readSurvivor(
   return readSurvivors(runtime, directory, { ...options, isWanted: () => false }).survivor;
 }
 
-/** The same with those spaces besides `default` that `isWanted` names and the node has. */
+/** Like {@link readSurvivor}, and also reads the other spaces that the node hosted and `isWanted` selects. */
 export function readSurvivors(
   runtime: Pick<Runtime, "openSqlite">,
   directory: string,
@@ -65,7 +71,7 @@ export function readSurvivors(
   });
 }
 
-/** The group of a space, as the `log` in `directory` knows them. Throws NO_SPACE. */
+/** The Raft group of a space, according to the `log` in `directory`. Throws NO_SPACE. */
 export function groupOfSpace(log: StoredLog, directory: string, name: string): GroupId {
   if (name === defaultSpace) return 0;
   const { spaces } = readGroup(log, directory, 0).store;
@@ -85,7 +91,7 @@ function readGroup(log: StoredLog, directory: string, group: GroupId): Survivor 
   return { ...reader.result(identity), alarm: quarantine?.group === group ? quarantine.alarm : null };
 }
 
-/** Also of a directory whose `identity.json` is damaged or missing: `raft.db` has a copy. */
+/** Works even if `identity.json` is corrupt or missing, because `raft.db` holds a copy. */
 function identityOf(directory: string, log: StoredLog): Identity {
   if (log.owner !== null) return decodeIdentity(directory, log.owner);
   const identity = readIdentity(directory);
@@ -108,7 +114,7 @@ class SurvivorReader {
     private readonly group: GroupId,
   ) {}
 
-  /** Begins with the newest snapshot that is whole: whatever has one was committed. */
+  /** Loads the newest intact snapshot. A snapshot contains only committed entries. */
   restore(path: string): void {
     if (!existsSync(path)) return;
     const snapshots = openSnapshotFiles(path);
@@ -176,12 +182,12 @@ class SurvivorReader {
 
   result(identity: Identity): Omit<Survivor, "alarm"> {
     const { store, last, certain } = this;
-    const lost = this.damagedSnapshots.filter(({ index }) => index > last.index); // of others the log has all
+    const lost = this.damagedSnapshots.filter(({ index }) => index > last.index); // older ones are superseded
     const leftOut = [...lost.map(({ problem }) => problem), ...this.leftOut];
     return { identity, store, last, certain, leftOut, membership: this.membership ?? this.firstMembership() };
   }
 
-  /** That from which the log began. */
+  /** The membership at the start of the log. */
   private firstMembership(): Membership {
     const state = this.log.state(this.group);
     if (state === null) throw new CorruptError(`state of group ${String(this.group)}: missing`);

@@ -1,4 +1,4 @@
-/** A compressed file as a plain one, for a reader that needs to go back and forth in it. */
+/** Decompresses a file to a temporary copy, for readers that need random access. */
 import { closeSync, createReadStream, createWriteStream, mkdtempSync, openSync, readSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -8,12 +8,13 @@ import { errorCode } from "../../../src/lib/system_errors.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
 import { binaryFormatOf, otherFormOf } from "../../../src/lib/text_encoding.ts";
 
-/** The longest beginning by which a form is known. Bytes. */
+/** The number of leading bytes needed to detect a format. */
 const headBytes = 20;
 
 /**
- * Runs `work` with `path`, or with a plain copy of a file that gzip or zstd has compressed, which is deleted afterwards. Throws
- * USAGE for another compression, DATA_CORRUPT where the damage shows (zstd hands out a cut-off file without a word), and LOCAL_RESOURCE where there is no room for the copy.
+ * Runs `work` with `path`, or with a temporary decompressed copy of a gzip or zstd file. Throws USAGE for other
+ * compression formats, DATA_CORRUPT if decompression detects corruption (zstd does not report truncation), and
+ * LOCAL_RESOURCE if there is no room for the copy.
  */
 export async function withPlainFile<T>(path: string, work: (path: string) => T): Promise<T> {
   const head = headOf(path);
@@ -25,7 +26,7 @@ export async function withPlainFile<T>(path: string, work: (path: string) => T):
   const remove = (): void => {
     rmSync(directory, { recursive: true, force: true });
   };
-  process.once("exit", remove); // a signal ends the process there
+  process.once("exit", remove); // a signal skips the finally block
   try {
     const plain = join(directory, "plain");
     await pipeline(createReadStream(path), unpack, createWriteStream(plain, { mode: 0o600 }));
