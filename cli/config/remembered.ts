@@ -23,7 +23,7 @@ const schema = {
   }),
 };
 
-/** The TLS checks of `proa etcd`, separated by commas. They are not inherited, so a restart must specify them again. */
+/** The TLS checks of `proa etcd`, separated by commas. A restart does not inherit them, and must repeat them. */
 const protectionsKey = "etcd.protections";
 
 /** Adds the remembered settings to `settled`. Throws USAGE for a change that would open the peer port. */

@@ -68,7 +68,7 @@ siteTest("a cluster with separate CAs and users grows by member add, and a membe
 
   await root(1, "member", "update", "2", `--peer-urls=${site.peerUrl(3)}`);
   expect(await site.stop("m2", "SIGTERM")).toBe(0);
-  site.start("m2", [proaAsEtcd, ...site.flags(3, [1, 3]), "--name=m2", "--data-dir=m2"]);
+  site.start("m2", [proaAsEtcd, ...site.flags(3, [1, 3]), allowed, "--name=m2", "--data-dir=m2"]);
   await site.untilHealthy(3);
   expect(await root(3, "get", "k")).toBe("k\nforwarded\n");
 });
