@@ -219,7 +219,7 @@ siteTest("etcd cannot start an empty member on proa's data", async (site) => {
 siteTest("a member that lost its data is refused, and a removed member exits", async (site) => {
   const members = [1, 2, 3];
   await site.startCluster(proaAsEtcd, members);
-  await site.etcdctl(3, "put", "k", "v");
+  await until("member 3 replicates", () => site.etcdctl(3, "put", "k", "v").then(Boolean, () => false));
   await site.stop("m3");
   rmSync(site.path("m3"), { recursive: true });
   // With another token the member computes another cluster ID, as it does in every restored cluster.
