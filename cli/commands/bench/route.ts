@@ -92,7 +92,7 @@ async function look(
 
 function noLeader(tried: readonly string[]): ProaError {
   return new ProaError("NO_LEADER", "Cannot run proa bench: no leader is reachable", {
-    hint: "start a cluster with proa demo, specify one with --endpoints, or use a temporary one with --local 3",
+    hint: "start a cluster with proa demo, specify one with --endpoints, or use a temporary one: proa bench --local 3",
     tried,
   });
 }
