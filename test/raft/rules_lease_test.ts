@@ -214,6 +214,17 @@ test("R6 a voter that was restarted refuses votes for one timeout, so the lease 
   expect(cluster.raft(2).view).toMatchObject({ term: 2, vote: 3 });
 });
 
+test("R6 a voter that restarts with a shorter timeout still waits for the longest lease", () => {
+  const leaseMsMax = 3 * timeoutMs;
+  const grantsAt = (now: number): boolean => {
+    const solo = new Solo({ boot: 2, terms: [1], limits: { leaseMsMax } });
+    solo.now = now;
+    const ask: Message = { kind: "RequestVote", ...solo.from(3, 2), lastLog: { index: 1, term: 1 }, transfer: false };
+    return solo.answers(ask).some((answer) => answer.kind === "RequestVoteResponse" && answer.granted);
+  };
+  expect([grantsAt(leaseMsMax - 1), grantsAt(leaseMsMax)]).toEqual([false, true]);
+});
+
 test("R6 a pre-vote that came too early is answered as soon as it may be", () => {
   const solo = new Solo({ boot: 2, terms: [1], voters: 3 });
   solo.now = 300;
