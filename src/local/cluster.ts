@@ -8,7 +8,7 @@ import { plainHttp, type Security } from "../client/security.ts";
 import { assert } from "../lib/assert.ts";
 import { ProaError } from "../lib/errors.ts";
 import type { Runtime } from "../runtime/runtime.ts";
-import { type DirectoryLock, lockDirectory } from "../storage/mod.ts";
+import { directoryInUse, type DirectoryLock, lockDirectory } from "../storage/mod.ts";
 import { ClientFiles } from "../net/tls/client_files.ts";
 import { type ClusterFile, etcdPorts, readClusterFile, writeClusterFile } from "./cluster_file.ts";
 import { readFaults } from "./fault_files.ts";
@@ -120,6 +120,12 @@ export class LocalCluster {
   /** The processes of all running nodes, also those that another command started. */
   running(): readonly NodeFile[] {
     return (this.file()?.servers ?? []).flatMap(({ id }) => this.process(id) ?? []);
+  }
+
+  /** Whether any data directory is locked. Unlike {@link running}, this includes nodes that are starting or exiting. */
+  holdsData(): boolean {
+    const { runtime, layout } = this;
+    return layout.nodeIds().some((id) => directoryInUse({ runtime, directory: layout.nodeDirectory(id) }));
   }
 
   /** Inspects every node, and queries the running ones for their status. */

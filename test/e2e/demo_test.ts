@@ -1,11 +1,16 @@
 /** `proa demo` as users and scripts run it: the compiled executable, with real processes and ports. */
 import { expect, test } from "bun:test";
-import { existsSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { createServer } from "node:net";
 import { join } from "node:path";
+import { setImmediate } from "node:timers/promises";
+import { fileOfRunning } from "../../cli/commands/demo/start.ts";
 import { LocalCluster } from "../../src/local/cluster.ts";
+import { writeClusterFile } from "../../src/local/cluster_file.ts";
 import { portIsFree } from "../../src/local/ports.ts";
 import { processRuns } from "../../src/local/processes.ts";
+import { parseServers } from "../../src/local/server_list.ts";
+import { lockDirectory } from "../../src/storage/mod.ts";
 import { proaBinary } from "../helpers/binary.ts";
 import { run } from "../helpers/run.ts";
 import { openSqlite } from "../helpers/runtime.ts";
@@ -122,6 +127,22 @@ for (const [signal, status] of [
     });
   }, 60_000);
 }
+
+test("a start waits for a node of a killed demo that has removed node.json but still holds its data", async () => {
+  await withDemo(async (demo) => {
+    const runtime = { self: [proaBinary()] as const, openSqlite };
+    const cluster = new LocalCluster(demo.directory, runtime);
+    const directory = cluster.layout.nodeDirectory(1);
+    mkdirSync(directory, { recursive: true });
+    const servers = parseServers("1,127.0.0.1:4001");
+    writeClusterFile(cluster.layout, { mode: "foreground", servers, transport: "tcp", startedAt: "" });
+    const lock = lockDirectory({ runtime, directory });
+    const running = fileOfRunning(cluster, performance.now() + 30_000);
+    const first = await Promise.race([running, setImmediate("waiting")]);
+    lock.release();
+    expect([first, await running]).toEqual(["waiting", null]);
+  });
+});
 
 test("a start that is interrupted leaves no process and no data", async () => {
   await withDemo(async (demo) => {

@@ -17,12 +17,12 @@ const glanceMs = 300;
 export async function runForeground({ dir, ...wishes }: StartOptions, context: Context): Promise<never> {
   const cluster = clusterIn(dir, context);
   const lock = await cluster.lock(performance.now() + glanceMs);
-  if (lock === null || (await fileOfRunning(cluster)) !== null) throw alreadyRuns(cluster, context);
+  const deadline = startDeadline(context);
+  if (lock === null || (await fileOfRunning(cluster, deadline)) !== null) throw alreadyRuns(cluster, context);
   let prompt: Prompt | null = null;
   const signals = new StopSignals((signal) => signal !== "SIGINT" || prompt?.interruptsCommand !== true);
   const signalled = signals.first.then((signal) => exitOfSignal[signal]);
 
-  const deadline = startDeadline(context);
   const starting = startNodes(cluster, { ...wishes, mode: "foreground", deadline }, context);
   const started = await orStop(cluster, starting, signalled);
   if (!started.ok) throw startError(cluster, started.failure, context);

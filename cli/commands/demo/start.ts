@@ -47,8 +47,6 @@ export interface StartTerms {
 const startMs = 30_000;
 /** After a port conflict, a demo skips up to this many blocks at random, so that concurrent demos separate. */
 const blocksApart = 20;
-/** How many milliseconds nodes may take to notice that their owner was killed. */
-const orphanMs = 5000;
 
 /** The deadline of a start that begins now, on `performance.now()`. */
 export function startDeadline({ globals }: Context): number {
@@ -79,7 +77,7 @@ export async function startNodes(
   { nodes, mode, deadline, ...wishes }: StartTerms & { readonly mode: ClusterMode },
   context: Context,
 ): Promise<StartOutcome> {
-  const before = await fileOfRunning(cluster);
+  const before = await fileOfRunning(cluster, deadline);
   if (before !== null) return startMissing(cluster, before, { nodes, deadline, ...wishes }, context);
   const { etcdPort } = wishes;
   const transport = wishes.transport ?? cluster.file()?.transport ?? "tcp";
@@ -111,10 +109,12 @@ async function refuseTakenPort(file: ClusterFile): Promise<void> {
 }
 
 /** The running cluster, or null. First waits for the nodes of a killed owner to exit. */
-export async function fileOfRunning(cluster: LocalCluster): Promise<ClusterFile | null> {
+export async function fileOfRunning(cluster: LocalCluster, deadline: number): Promise<ClusterFile | null> {
   const file = cluster.file();
-  if (file?.mode === "foreground") cluster.wakeAll(); // a paused node cannot notice that its owner is gone
-  if (file?.mode === "foreground") await waitUntil(performance.now() + orphanMs, () => cluster.running().length === 0);
+  if (file?.mode === "foreground") {
+    cluster.wakeAll(); // a paused node cannot notice that its owner is gone
+    await waitUntil(deadline, () => !cluster.holdsData());
+  }
   return cluster.running().length === 0 ? null : file;
 }
 
