@@ -19,9 +19,14 @@ export const nodesDefault = 3;
 
 /**
  * Plans a start. Existing data determines the nodes, but their ports may change between runs. Throws if `nodes`
- * contradicts the data, if the data is incomplete, or if no ports are free. For `skipped`, see {@link planPorts}.
+ * contradicts the data, if the data is incomplete, or if no ports are free. For the rest, see {@link planPorts}.
  */
-export async function planCluster(layout: Layout, nodes: number | null, skipped = 0): Promise<ClusterPlan> {
+export async function planCluster(
+  layout: Layout,
+  nodes: number | null,
+  skipped = 0,
+  firstPort?: number,
+): Promise<ClusterPlan> {
   const withData = layout.nodeIds().filter((id) => layout.nodeHasData(id));
   const fresh = withData.length === 0;
   const count = fresh ? (nodes ?? nodesDefault) : nodesOfData(layout, withData);
@@ -32,7 +37,7 @@ export async function planCluster(layout: Layout, nodes: number | null, skipped 
         "deletes it",
     });
   }
-  const { servers, taken } = await planPorts(count, skipped);
+  const { servers, taken } = await planPorts(count, skipped, firstPort);
   return { servers, fresh, portTaken: taken };
 }
 

@@ -1,17 +1,20 @@
 /** Finds a block of consecutive ports for a local cluster. If one port is busy, the whole block moves. */
 import { randomInt } from "node:crypto";
-import { createSocket } from "node:dgram";
+import { createSocket, type Socket } from "node:dgram";
 import { createServer, isIPv6 } from "node:net";
+import { assert } from "../lib/assert.ts";
 import { ProaError } from "../lib/errors.ts";
-import { type ServerAddress, servicePortOffset } from "./server_list.ts";
+import { portMax, type ServerAddress, servicePortOffset } from "./server_list.ts";
 
 /** The replicate port of the first node, where it is free: 4001, with its service port 5001. */
 export const firstReplicatePort = 4001;
 
 /** How far a block with a taken port moves. More than {@link localNodesMax}, so that blocks do not overlap. */
 const blockStep = 10;
-/** How many blocks are tried: up to replicate port 4491. */
+/** How many blocks are tried. */
 const blocksMax = 50;
+/** The highest first port for which every block has valid service ports. */
+export const firstPortMax = portMax - servicePortOffset - blocksMax * blockStep;
 
 /** The range of {@link freePorts}: above the ports of known services and below the ephemeral ports. */
 const drawnPorts = { from: 16_384, to: 32_767 };
@@ -24,18 +27,17 @@ export interface PortPlan {
   readonly taken: number | null;
 }
 
-/** Plans nodes 1 to `count` on loopback, `skipped` blocks above the usual one. Throws a `ProaError` PORT_BUSY when no block is free. */
-export async function planPorts(count: number, skipped = 0): Promise<PortPlan> {
-  const usual = serversOfBlock({ count, block: 0 });
-  let taken = skipped === 0 ? null : ((await firstBusyPort(usual)) ?? firstReplicatePort);
+/** Plans nodes 1 to `count` on loopback, at least `skipped` blocks above `firstPort`. Throws PORT_BUSY. */
+export async function planPorts(count: number, skipped = 0, firstPort = firstReplicatePort): Promise<PortPlan> {
+  let taken = skipped === 0 ? null : ((await firstBusyPort(serversFrom(firstPort, count))) ?? firstPort);
   for (let block = skipped; block < blocksMax; block++) {
-    const servers = serversOfBlock({ count, block });
+    const servers = serversFrom(firstPort + block * blockStep, count);
     const busy = await firstBusyPort(servers);
     if (busy === null) return { servers, taken };
     taken ??= busy;
   }
-  const last = firstReplicatePort + blocksMax * blockStep - 1;
-  throw new ProaError("PORT_BUSY", `Cannot find ${count} free ports between ${firstReplicatePort} and ${last}`, {
+  const last = firstPort + blocksMax * blockStep - 1;
+  throw new ProaError("PORT_BUSY", `Cannot find ${count} free ports between ${firstPort} and ${last}`, {
     hint: busyHint,
   });
 }
@@ -65,16 +67,25 @@ export async function firstBusyPort(servers: readonly ServerAddress[]): Promise<
   return null;
 }
 
-function serversOfBlock({
-  count,
-  block,
-}: {
-  readonly count: number;
-  readonly block: number;
-}): readonly ServerAddress[] {
+/**
+ * Keeps other starts away from a block until the result is disposed. Returns null if the block is reserved or busy.
+ * Two clusters that shared a block would have the same cluster id, and each would replicate to the other's nodes.
+ * The reservation is the UDP twin of the first service port: no node uses it, and it ends with this process.
+ */
+export async function reserveBlock(servers: readonly ServerAddress[]): Promise<Disposable | null> {
+  const [first] = servers;
+  assert(first !== undefined, "a block without servers");
+  const socket = await bindUdp(first.service.host, first.service.port);
+  if (socket === null) return null;
+  if ((await firstBusyPort(servers)) === null) return { [Symbol.dispose]: () => void socket.close() };
+  socket.close();
+  return null;
+}
+
+function serversFrom(firstPort: number, count: number): readonly ServerAddress[] {
   const host = "127.0.0.1";
   return Array.from({ length: count }, (_, position) => {
-    const port = firstReplicatePort + block * blockStep + position;
+    const port = firstPort + position;
     return { id: position + 1, replicate: { host, port }, service: { host, port: port + servicePortOffset } };
   });
 }
@@ -102,16 +113,21 @@ export async function freePorts(host: string, count: number): Promise<readonly n
   return free;
 }
 
-function udpPortIsFree(host: string, port: number): Promise<boolean> {
+async function udpPortIsFree(host: string, port: number): Promise<boolean> {
+  const socket = await bindUdp(host, port);
+  if (socket !== null) await new Promise<void>((resolve) => socket.close(resolve));
+  return socket !== null;
+}
+
+/** The bound socket, or null if the port is not available. */
+function bindUdp(host: string, port: number): Promise<Socket | null> {
   return new Promise((resolve) => {
     const socket = createSocket({ type: isIPv6(host) ? "udp6" : "udp4" });
     socket.once("error", () => {
-      resolve(false);
+      resolve(null);
     });
     socket.bind({ address: host, port, exclusive: true }, () => {
-      socket.close(() => {
-        resolve(true);
-      });
+      resolve(socket);
     });
   });
 }

@@ -7,7 +7,7 @@ import { setImmediate } from "node:timers/promises";
 import { fileOfRunning } from "../../cli/commands/demo/start.ts";
 import { LocalCluster } from "../../src/local/cluster.ts";
 import { writeClusterFile } from "../../src/local/cluster_file.ts";
-import { portIsFree } from "../../src/local/ports.ts";
+import { portIsFree, reserveBlock } from "../../src/local/ports.ts";
 import { processRuns } from "../../src/local/processes.ts";
 import { parseServers } from "../../src/local/server_list.ts";
 import { lockDirectory } from "../../src/storage/mod.ts";
@@ -165,13 +165,14 @@ test("a taken port moves all nodes, and every command follows: env, and the logs
     expect((await demo.proa("demo logs")).status).toBe(5);
     const server = createServer();
     server.on("error", () => undefined); // somebody else has it: just as good
-    server.listen(5004, "127.0.0.1"); // of a fourth node: those of three may belong to the killed nodes of other tests
-    await until("the port is taken", async () => !(await portIsFree("127.0.0.1", 5004)));
+    const taken = demo.firstPort + 1003;
+    server.listen(taken, "127.0.0.1");
+    await until("the port is taken", async () => !(await portIsFree("127.0.0.1", taken)));
     try {
       const up = await demo.proa("demo up --nodes 4");
       expect(up.stdout).toMatch(/not the default ports, because \d+ is in use/);
       expect((await demo.proa("kv put a 1")).status).toBe(0);
-      expect((await demo.status()).nodes.map(({ service }) => service)).not.toContain("127.0.0.1:5004");
+      expect((await demo.status()).nodes.map(({ service }) => service)).not.toContain(`127.0.0.1:${taken}`);
       const env = await demo.proa("demo env");
       expect(env.stdout).toMatch(/^export PROA_ENDPOINTS='(127\.0\.0\.1:\d+,){3}127\.0\.0\.1:\d+'\n$/);
       const fish = await demo.proa("demo env --shell fish");
@@ -191,12 +192,31 @@ test("a taken port moves all nodes, and every command follows: env, and the logs
 test("two demos that start at the same moment do not take each other's ports", async () => {
   await withDemo(async (one) => {
     await withDemo(async (two) => {
+      two.firstPort = one.firstPort;
       const ups = await Promise.all([one.proa("demo up --nodes 1"), two.proa("demo up --nodes 1")]);
       expect(ups.map(({ status, stderr }) => `${status} ${stderr}`)).toEqual(["0 ", "0 "]);
       expect((await one.status()).nodes[0]?.service).not.toBe((await two.status()).nodes[0]?.service ?? "");
     });
   });
 }, 60_000);
+
+test("a demo avoids ports that another start has reserved but does not listen on yet", async () => {
+  await withDemo(async (demo) => {
+    using _reservation = await reserveBlock(parseServers(`1,127.0.0.1:${demo.firstPort}`));
+    expect((await demo.proa("demo up --nodes 1")).stdout).toContain("not the default ports");
+    const port = Number((await demo.status()).nodes[0]?.replicate.split(":")[1]);
+    expect(port - demo.firstPort).toBeGreaterThanOrEqual(10);
+    expect(port - demo.firstPort).toBeLessThan(500);
+  });
+}, 60_000);
+
+test("an invalid PROA_DEMO_PORT is named", async () => {
+  await withDemo(async (demo) => {
+    demo.firstPort = 65_000;
+    const { status, stderr } = await demo.proa("demo up");
+    expect([status, stderr]).toEqual([2, expect.stringContaining("PROA_DEMO_PORT=65000: expected an integer from 1")]);
+  });
+});
 
 test("a node whose port another demo took meanwhile is not taken for one that serves", async () => {
   await withDemo(async (demo) => {

@@ -1,5 +1,6 @@
 /** `proa demo` with a home of its own, for end-to-end tests: nothing of the user's is touched, and nothing is left. */
 import { type ChildProcessByStdio, spawn } from "node:child_process";
+import { randomInt } from "node:crypto";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -37,6 +38,11 @@ export interface Foreground {
 
 export class LocalDemo {
   readonly home = mkdtempSync(join(tmpdir(), "proa-demo-"));
+  /**
+   * One of 400 blocks, so that concurrent tests do not take the ports of a node that is down for a restart. The odd
+   * thousands hold peer ports and the even thousands service ports, all below those of `freePorts`.
+   */
+  firstPort = 7001 + 2000 * randomInt(4) + 10 * randomInt(100);
 
   /** Where the demo of this home lives. */
   get directory(): string {
@@ -45,7 +51,8 @@ export class LocalDemo {
 
   get environment(): Record<string, string | undefined> {
     const others = Object.entries(process.env).filter(([name]) => !name.startsWith("PROA_"));
-    return { ...Object.fromEntries(others), PROA_TIMEOUT: "30s", XDG_STATE_HOME: this.home };
+    const own = { PROA_TIMEOUT: "30s", PROA_DEMO_PORT: String(this.firstPort), XDG_STATE_HOME: this.home };
+    return { ...Object.fromEntries(others), ...own };
   }
 
   /** The object that a command line prints with `--json`. */

@@ -167,7 +167,7 @@ test("in a foreground demo the commands work from another terminal, and a paused
     process.kill(foreground.pid, "SIGKILL");
     await foreground.ended;
     expect(await statusOf(demo, "demo heal")).toBe(0);
-    expect(await statusOf(demo, "demo up")).toBe(0);
+    expect(await demo.proa("demo up")).toMatchObject({ status: 0, stderr: "" });
     expect((await demo.status()).nodes.every(({ state }) => state === "running")).toBe(true);
   });
 }, 60_000);

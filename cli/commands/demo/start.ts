@@ -1,13 +1,15 @@
 /** Starts the nodes of a demo, for the background and the foreground, and cleans up after a start that failed. */
 import { randomInt } from "node:crypto";
 import type { Context } from "../../context.ts";
+import { readVariable } from "../../parser/global_options.ts";
+import { integer } from "../../parser/values.ts";
 import { demoCommand } from "./cluster.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
 import type { LocalCluster, StartFailure } from "../../../src/local/cluster.ts";
 import { type ClusterFile, type ClusterMode, etcdPorts, type TransportKind } from "../../../src/local/cluster_file.ts";
 import { portInUse } from "../../../src/lib/listen_errors.ts";
 import { planCluster } from "../../../src/local/plan.ts";
-import { firstBusyPort, portIsFree } from "../../../src/local/ports.ts";
+import { firstBusyPort, firstPortMax, portIsFree, reserveBlock } from "../../../src/local/ports.ts";
 import { portMax } from "../../../src/local/server_list.ts";
 import { waitUntil } from "../../../src/local/wait.ts";
 
@@ -82,8 +84,12 @@ export async function startNodes(
   const { etcdPort } = wishes;
   const transport = wishes.transport ?? cluster.file()?.transport ?? "tcp";
   const secure = wishes.secure || cluster.file()?.secure === true;
+  const firstPort = firstPortOf(context);
   for (let skipped = 0; ; skipped = randomInt(1, blocksApart)) {
-    const { servers, fresh, portTaken } = await planCluster(cluster.layout, nodes ?? null, skipped);
+    const { servers, fresh, portTaken } = await planCluster(cluster.layout, nodes ?? null, skipped, firstPort);
+    using reservation = await reserveBlock(servers);
+    if (reservation === null && performance.now() < deadline) continue;
+    if (reservation === null) throw new ProaError("PORT_BUSY", "Cannot reserve ports for the demo in time");
     const etcd = etcdPort !== undefined && { etcdPort };
     const file = { mode, servers, transport, secure, ...etcd, startedAt: new Date().toISOString() };
     await refuseTakenPort(file);
@@ -95,6 +101,11 @@ export async function startNodes(
     const lostPort = failure.log.some((line) => line.includes(portInUse)) || (await firstBusyPort(servers)) !== null;
     if (!lostPort || performance.now() >= deadline) return { ok: false, failure };
   }
+}
+
+function firstPortOf({ env }: Context): number | undefined {
+  const value = env["PROA_DEMO_PORT"];
+  return value ? readVariable("PROA_DEMO_PORT", value, integer(1, firstPortMax)) : undefined;
 }
 
 /** etcd clients expect a fixed port, so it does not move with the others. */
