@@ -16,6 +16,8 @@ import { withMutant } from "./mutants/plant.ts";
 
 /** A bug may make a run that never ends. Milliseconds. */
 const patienceMs = 20 * 60_000;
+/** The tests of protocol rules. They run in virtual time, so a busy machine cannot fail them. */
+const ruleTests = ["test/raft/", "test/node/groups_test.ts", "test/transport/datagram_test.ts"];
 const usage = "bun run mutants [--seeds MOST] [--jobs N] [WORD...]";
 
 /** What became of a mutant. `seeds`: how many were run, the failing one included. */
@@ -95,7 +97,7 @@ async function runBun(
 }
 
 async function testRules(directory: string, seeds: number): Promise<Outcome> {
-  const [, stderr, status] = await runBun(directory, ["test", "--bail", `--timeout=${patienceMs}`, "test/raft/"]);
+  const [, stderr, status] = await runBun(directory, ["test", "--bail", `--timeout=${patienceMs}`, ...ruleTests]);
   if (status === 0) return { kind: "survived", seeds };
   const test = /^\(fail\) (.*)$/m.exec(stderr)?.[1];
   return test === undefined ? { kind: "broken", message: stderr.trim() } : { kind: "failedTest", seeds, test };
