@@ -90,8 +90,24 @@ function serversFrom(firstPort: number, count: number): readonly ServerAddress[]
   });
 }
 
-/** The next candidate of {@link drawnPorts}. It starts at random, so that concurrent processes rarely collide. */
+/** The next candidate of {@link drawnPorts}. */
 let nextDrawn = randomInt(drawnPorts.from, drawnPorts.to + 1);
+
+/** The size of the ranges in which a process claims {@link drawnPorts}. */
+const claimSize = 32;
+/** The socket that holds each range, by its first port; null if another process has the range. */
+const claims = new Map<number, Promise<Socket | null>>();
+
+/**
+ * Whether this process may hand out `port`. A port stays free until its node listens, and is free again while the node
+ * is down, so a process claims whole ranges for its lifetime. It does so by binding their first UDP port.
+ */
+async function isClaimed(port: number): Promise<boolean> {
+  const first = port - (port % claimSize);
+  const claim = claims.get(first) ?? bindUdp("127.0.0.1", first);
+  claims.set(first, claim);
+  return (await claim) !== null && port !== first;
+}
 
 /**
  * Returns distinct ports of `host` that are free for TCP and UDP, and different ports on each call. They are outside
@@ -108,7 +124,7 @@ export async function freePorts(host: string, count: number): Promise<readonly n
     }
     const port = nextDrawn;
     nextDrawn = port === to ? from : port + 1;
-    if ((await portIsFree(host, port)) && (await udpPortIsFree(host, port))) free.push(port);
+    if ((await isClaimed(port)) && (await portIsFree(host, port)) && (await udpPortIsFree(host, port))) free.push(port);
   }
   return free;
 }
@@ -119,11 +135,13 @@ async function udpPortIsFree(host: string, port: number): Promise<boolean> {
   return socket !== null;
 }
 
-/** The bound socket, or null if the port is not available. */
+/** A bound socket that does not keep the process alive, or null if the port is not available. */
 function bindUdp(host: string, port: number): Promise<Socket | null> {
   return new Promise((resolve) => {
     const socket = createSocket({ type: isIPv6(host) ? "udp6" : "udp4" });
+    socket.unref(); // Deno ignores this after the bind
     socket.once("error", () => {
+      socket.close();
       resolve(null);
     });
     socket.bind({ address: host, port, exclusive: true }, () => {

@@ -1,6 +1,6 @@
 /** Port blocks, next to real listeners. Other programs may hold ports here, too: the tests only rely on their own. */
 import { expect, test } from "bun:test";
-import { createSocket } from "node:dgram";
+import { createSocket, type Socket } from "node:dgram";
 import { once } from "node:events";
 import { createServer } from "node:net";
 import {
@@ -30,10 +30,20 @@ test("a plan is a block of neighbours on loopback, and all of it is free", async
 test("a port that is taken by UDP alone is not free", async () => {
   const [port = 0] = await freePorts("127.0.0.1", 1);
   const socket = createSocket("udp4");
-  socket.bind(port + 1, "127.0.0.1");
-  await once(socket, "listening");
+  await binds(socket, port + 1);
   expect(await freePorts("127.0.0.1", 1)).not.toEqual([port + 1]);
   socket.close();
+});
+
+test("free ports come only from ranges that this process has claimed", async () => {
+  const rangeOf = (port: number): number => port - (port % 32);
+  const [port = 0] = await freePorts("127.0.0.1", 1);
+  const [rival, neighbor] = [createSocket("udp4"), createSocket("udp4")];
+  expect(await binds(rival, rangeOf(port))).toBe(false);
+  await binds(neighbor, rangeOf(port) + 32);
+  expect((await freePorts("127.0.0.1", 40)).map(rangeOf)).not.toContain(rangeOf(port) + 32);
+  rival.close();
+  neighbor.close();
 });
 
 test("free ports are drawn where no system takes the ports of outgoing connections from", async () => {
@@ -59,6 +69,15 @@ test("one taken port moves the whole block, and is named", async () => {
   });
   expect(await portIsFree("127.0.0.1", taken)).toBe(true);
 });
+
+/** False if another socket has the port. */
+async function binds(socket: Socket, port: number): Promise<boolean> {
+  socket.bind(port, "127.0.0.1");
+  return once(socket, "listening").then(
+    () => true,
+    () => false,
+  );
+}
 
 function portsOf({ servers }: Pick<PortPlan, "servers">): readonly number[] {
   return servers.flatMap(({ replicate, service }) => [replicate.port, service.port]);

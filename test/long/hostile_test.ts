@@ -153,8 +153,8 @@ test(
   onCluster(async (cluster) => {
     const { replicate, service } = cluster.portsOf(1);
     for (const [taken, element] of [
-      [replicate, `1,127.0.0.1:${replicate},127.0.0.1:${await unusedPort(cluster.portsOf(2).service)}`],
-      [service, `1,127.0.0.1:${await unusedPort(cluster.portsOf(3).service)},127.0.0.1:${service}`],
+      [replicate, `1,127.0.0.1:${replicate},127.0.0.1:${await freePort()}`],
+      [service, `1,127.0.0.1:${await freePort()},127.0.0.1:${service}`],
     ] as const) {
       const data = join(cluster.directory, `fresh-${taken}`);
       const started = await run(proaBinary(), ["node", "start", "--id", "1", "--servers", element, "--data", data]);
@@ -219,21 +219,4 @@ async function sendDatagrams(port: number, bytes: Uint8Array): Promise<void> {
     await new Promise((resolve) => socket.send(bytes.subarray(at, at + 1000), port, "127.0.0.1", resolve));
   }
   socket.close();
-}
-
-/** A port near `port` where nothing listens. */
-async function unusedPort(port: number): Promise<number> {
-  for (let candidate = port + 1; ; candidate++) {
-    const socket = connect({ host: "127.0.0.1", port: candidate });
-    const free = await new Promise<boolean>((resolve) => {
-      socket.once("connect", () => {
-        resolve(false);
-      });
-      socket.once("error", () => {
-        resolve(true);
-      });
-    });
-    socket.destroy();
-    if (free) return candidate;
-  }
 }
