@@ -202,7 +202,9 @@ test("two demos that start at the same moment do not take each other's ports", a
 
 test("a demo avoids ports that another start has reserved but does not listen on yet", async () => {
   await withDemo(async (demo) => {
-    using _reservation = await reserveBlock(parseServers(`1,127.0.0.1:${demo.firstPort}`));
+    const block = parseServers(`1,127.0.0.1:${demo.firstPort}`);
+    using reservation = await reserveBlock(block);
+    expect([reservation === null, await reserveBlock(block)]).toEqual([false, null]);
     expect((await demo.proa("demo up --nodes 1")).stdout).toContain("not the default ports");
     const port = Number((await demo.status()).nodes[0]?.replicate.split(":")[1]);
     expect(port - demo.firstPort).toBeGreaterThanOrEqual(10);
