@@ -1,0 +1,17 @@
+/**
+ * Deno loads all modules again for each test file, which takes as long as the tests. The files of this directory
+ * therefore each import a share of the portable tests.
+ */
+import { readdirSync } from "node:fs";
+
+const directories =
+  "lib raft kv wire storage transport faults runtime local node machine sim client api http http2 etcd tls";
+const shards = 3;
+
+export async function importShard(shard: number): Promise<void> {
+  const all = readdirSync(new URL("..", import.meta.url), { recursive: true, encoding: "utf8" })
+    .map((name) => name.replaceAll("\\", "/"))
+    .filter((name) => name.endsWith("_test.ts") && directories.split(" ").includes(name.split("/")[0] ?? ""));
+  const files = [...all, "correctness_test.ts", "library_docs_test.ts"].sort();
+  for (const file of files.filter((_, at) => at % shards === shard)) await import(`../${file}`);
+}
