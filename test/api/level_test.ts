@@ -3,6 +3,7 @@ import { describe, expect, test } from "bun:test";
 import { connect } from "../../src/connect.ts";
 import { ServerResponse } from "../../src/net/http/response.ts";
 import { levelKnown, levelOf } from "../../src/wire/mod.ts";
+import { withSlowProxy } from "../helpers/slow_proxy.ts";
 import { errorOf, serve, until, withCluster } from "./service_cluster.ts";
 
 const post = (url: string, level: number): Promise<Response> =>
@@ -18,6 +19,23 @@ describe("the level of a cluster", () => {
       await until(() => cluster.nodes.every(({ node }) => node.status(0).level.agreed === levelKnown));
       expect(new Set(cluster.nodes.map(({ node }) => node.status(0).state_hash)).size).toBe(1);
       expect((await errorOf(await post(follower.url, levelKnown + 1)))["code"]).toBe("INVALID_REQUEST");
+    });
+  });
+
+  test("rises although a member takes more than a second to respond", async () => {
+    await withCluster(3, async (cluster) => {
+      const { url } = await cluster.leader();
+      const distant = await cluster.follower();
+      await withSlowProxy(distant.service.port, 1100, async (endpoint) => {
+        cluster.redirect(distant.id, endpoint);
+        const headers = { "X-Proa-Timeout-Ms": "15000" };
+        const raise = (): Promise<Response> =>
+          fetch(`${url}/v1/level`, { method: "POST", body: '{"level":1}', headers });
+        let answer = await raise();
+        // A member that has not responded to a new leader yet counts as inactive, and gets only a second.
+        for (let retries = 3; retries > 0 && answer.headers.has("retry-after"); retries--) answer = await raise();
+        expect([answer.status, await answer.json()]).toEqual([200, { agreed: 1 }]);
+      });
     });
   });
 
