@@ -81,7 +81,10 @@ function refusalOfVoters(state: RaftState, leader: Leader, voters: readonly Node
   const lagging = added.filter((id) => !isCaughtUp(state, leader, id));
   if (lagging.length > 0) return { reason: "notCaughtUp", nodes: lagging };
   const silent = voters.filter((id) => !isThere(state, leader, id));
-  return voters.length - silent.length < majority(voters.length) ? { reason: "quorumLost", nodes: silent } : null;
+  if (voters.length - silent.length < majority(voters.length)) return { reason: "quorumLost", nodes: silent };
+  // A new leader measures silence from its election, so a voter that was already down is not silent yet.
+  const heard = voters.filter((id) => !silent.includes(id) && leader.progress.get(id)?.boot !== 0);
+  return heard.length < majority(voters.length) ? { reason: "notReady", nodes: [] } : null;
 }
 
 /** Whether `id` responded within the silence timeout. */

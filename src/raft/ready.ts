@@ -111,7 +111,10 @@ export type MembershipPlan =
 export type MembershipRefusal =
   | "notLeader"
   | "transferring"
-  /** The leader has not committed in its term, so an earlier leader's unknown change may be pending (rule M3). */
+  /**
+   * The leader is new. It has not committed in its term, so an earlier leader's change may be pending (rule M3), or it
+   * has not yet heard from a majority of the target voters (rule M8).
+   */
   | "notReady"
   /** Another change is in progress (rules M2 and M6). */
   | "changing"

@@ -49,6 +49,15 @@ test("M8 a change that would leave fewer live voters than a quorum is refused", 
   expect(membersAt(cluster, 1)).toBe("1 2");
 });
 
+test("M8 a new leader does not count on a voter that has not responded to it", () => {
+  const cluster = new Cluster({ voters: 3 });
+  cluster.crash(3);
+  cluster.elect(1);
+  cluster.run(200);
+  expect(refusal(cluster, 1, [1, 3])).toBe("notReady");
+  change(cluster, 1, [1, 2]);
+});
+
 test("M9 a leader that is removed leads until that is committed, without counting itself, and hands over", () => {
   const cluster = led({ voters: 2 });
   cluster.propose(1, "x");

@@ -12,6 +12,10 @@ test("seed 800127: a retransmitted pre-vote does not count against the healed cl
   expect(runSeed(800127).failure).toBe(null);
 });
 
+test("seed 13716: a new leader does not move its space to nodes that are down", () => {
+  expect(runSeed(13716).failure).toBe(null);
+});
+
 test("seed 282: a condition on a range is not a read of its first key", () => {
   expect(runSeed(282).failure).toBe(null);
 });
