@@ -30,6 +30,11 @@ export const membershipMutants: readonly Mutant[] = [
     find: "else if (isJoint(membership) && leader.transfer === null) adopt",
     replace: "else if (isJoint(membership) && leader.transfer === null && state.now < 0) adopt",
   }),
+  mutant("new leader counts on voters it has not heard", {
+    file: "src/raft/membership_change.ts",
+    find: " && leader.progress.get(id)?.boot !== 0",
+    replace: "",
+  }),
   mutant(
     "learner counted in quorums",
     {
