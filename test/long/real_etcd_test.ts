@@ -106,24 +106,32 @@ test.skipIf(!hasEtcd)(
 
 test.skipIf(!hasEtcd)(
   "random watches on three nodes with users behave as with etcd",
-  () =>
-    withRealEtcd(3, (...ports) =>
-      withEtcd(3, async (_, { clients }) => {
+  async () => {
+    // Debian's etcd 3.4 loses the deletes of the compacted revision.
+    const startsAtCompacted = !String(spawnSync("etcd", ["--version"]).stdout).includes("Version: 3.4");
+    const plan = {
+      seed: Number(process.env["SEED"] ?? 1),
+      rounds: Number(process.env["ROUNDS"] ?? 60),
+      startsAtCompacted,
+    };
+    let ours: readonly string[] = [];
+    let theirs: readonly string[] = [];
+    const runOnEtcd = (): Promise<void> =>
+      withRealEtcd(3, async (...ports) => {
         const real = await Promise.all(ports.map((port) => EtcdClient.connect(port)));
-        // Debian's etcd 3.4 loses the deletes of the compacted revision.
-        const startsAtCompacted = !String(spawnSync("etcd", ["--version"]).stdout).includes("Version: 3.4");
-        const plan = {
-          seed: Number(process.env["SEED"] ?? 1),
-          rounds: Number(process.env["ROUNDS"] ?? 60),
-          startsAtCompacted,
-        };
-        const [theirs, ours] = await Promise.all([randomWatches(real, plan), randomWatches(clients, plan)]);
-        expect(ours).toEqual(theirs);
-        for (const kind of ["DELETE", "prev_kv", "compacted", "PermissionDenied", "progress"])
-          expect(ours.join()).toContain(kind);
+        theirs = await randomWatches(real, plan);
         for (const client of real) client.close();
-      }),
-    ),
+      });
+    await Promise.all([
+      runOnEtcd(),
+      withEtcd(3, async (_, { clients }) => void (ours = await randomWatches(clients, plan))),
+    ]);
+    // On a busy machine, etcd sometimes omits prev_kv from the first event of a watch. Only etcd gets a second run.
+    if (ours.join() !== theirs.join()) await runOnEtcd();
+    expect(ours).toEqual(theirs);
+    for (const kind of ["DELETE", "prev_kv", "compacted", "PermissionDenied", "progress"])
+      expect(ours.join()).toContain(kind);
+  },
   120_000,
 );
 
