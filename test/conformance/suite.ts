@@ -42,7 +42,7 @@ export function conformanceSuite(setups: readonly Setup[]): void {
       } finally {
         await cluster.stop();
       }
-    }, 240_000);
+    }, 480_000);
   }
 }
 

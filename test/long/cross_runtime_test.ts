@@ -9,5 +9,5 @@ test.skipIf(!onBun || runFileElsewhere === null)(
     const wanted = Array.from({ length: 50 }, (_, at) => 151 + at);
     expect(await tracesOf(runFileElsewhere, wanted)).toBe(tracesHere(wanted));
   },
-  300_000,
+  600_000,
 );

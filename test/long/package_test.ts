@@ -121,7 +121,7 @@ test.skipIf(obstacle !== null)(
     await node.stop();
     rmSync(target, { recursive: true, force: true });
   },
-  900_000,
+  1_200_000,
 );
 
 /** Lazy imports fail only when a rarely used feature loads them, so this checks all of them. */

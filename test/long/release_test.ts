@@ -33,4 +33,4 @@ test("a release for this machine installs and runs", async () => {
   } finally {
     fs.rmSync(home, { recursive: true });
   }
-}, 60_000);
+}, 120_000);

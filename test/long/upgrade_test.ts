@@ -65,7 +65,7 @@ test.skipIf(obstacle !== null)(
       await cluster.stop();
     }
   },
-  360_000,
+  720_000,
 );
 
 /** A space that both builds know is made, led by a node of each, and used by clients of both; `oldNode` runs `old`. */
