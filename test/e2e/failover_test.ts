@@ -1,12 +1,14 @@
 /** Nodes that die: nothing acknowledged is lost, and the rest go on. The times are measured by bench/failover.ts. */
 import { expect, test } from "bun:test";
 import { proaBinary } from "../helpers/binary.ts";
+import { stableLeader } from "./cluster.ts";
 import { shareCluster } from "./shared_cluster.ts";
 import { until } from "../helpers/until.ts";
 import { Load, lostKeys } from "./load.ts";
 
 proaBinary();
 const onCluster = shareCluster();
+const onStableCluster = shareCluster(3, stableLeader);
 
 test(
   "the leader is killed: the next put succeeds, and the node catches up when it is back",
@@ -59,7 +61,7 @@ test(
 
 test(
   "leadership is handed over under load: no put fails",
-  onCluster(async (cluster) => {
+  onStableCluster(async (cluster) => {
     const load = new Load(cluster, { callers: 16, prefix: "t" });
     for (let round = 0; round < 2; round++) {
       const before = load.acknowledgedCount;

@@ -3,13 +3,13 @@ import { expect, test } from "bun:test";
 import { proaBinary } from "../helpers/binary.ts";
 import { until } from "../helpers/until.ts";
 import { withLinks } from "../e2e/breakable_cluster.ts";
-import type { RealCluster } from "../e2e/cluster.ts";
+import { type RealCluster, stableLeader } from "../e2e/cluster.ts";
 import { Load, lostKeys } from "../e2e/load.ts";
 
 proaBinary();
 
 async function putsThrough(cluster: RealCluster, key: string): Promise<void> {
-  const { status, stderr } = await cluster.proa(["kv", "put", key, "1", "--timeout", "8s"]);
+  const { status, stderr } = await cluster.proa(["kv", "put", key, "1"]);
   expect([key, status, stderr]).toEqual([key, 0, ""]);
 }
 
@@ -56,6 +56,6 @@ test("each of five nodes sees two others: they serve, and elect again without th
       for (const id of cluster.ids) if (!cluster.isRunning(id)) cluster.start(id);
       await cluster.caughtUp();
     },
-    { nodes: 5 },
+    { nodes: 5, flags: stableLeader },
   );
 }, 60_000);

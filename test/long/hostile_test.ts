@@ -10,12 +10,12 @@ import { proaBinary } from "../helpers/binary.ts";
 import { freePort } from "../helpers/free_port.ts";
 import { run } from "../helpers/run.ts";
 import { seededRandom } from "../../src/lib/random.ts";
-import { onlyProtocol } from "../e2e/cluster.ts";
+import { onlyProtocol, stableLeader } from "../e2e/cluster.ts";
 import { shareCluster } from "../e2e/shared_cluster.ts";
 import { until } from "../helpers/until.ts";
 
 proaBinary();
-const onCluster = shareCluster();
+const onCluster = shareCluster(3, stableLeader);
 
 test(
   "100,000 random bytes on each port change nothing but a counter",
