@@ -70,7 +70,8 @@ const grown: readonly Scenario[] = [{ name: "a new node installs a snapshot of 5
 /** By name. `grown` is run by hand: it writes hundreds of megabytes. */
 const journeys: Readonly<Record<string, Journey>> = {
   // TCP repeats what is lost after 200 ms and more: with less than this a fifth of loss is one election after the other.
-  three: { nodes: 3, isRecorded: false, flags: ["--election-timeout", "600ms"], scenarios: three },
+  // While one follower is cut off, the leader also steps down if the other follower stalls for an election timeout.
+  three: { nodes: 3, isRecorded: false, flags: ["--election-timeout", "1500ms"], scenarios: three },
   // In a ring the leader needs both neighbours, so it steps down if either stalls for an election timeout.
   five: { nodes: 5, isRecorded: false, flags: ["--mtu", "8000", "--election-timeout", "1s"], scenarios: five },
   // So long a timeout keeps apart what a stranger does and what a busy machine does.

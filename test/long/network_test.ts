@@ -27,7 +27,7 @@ for (const [kind, other, names] of [
         const went = stdout.trim().split("\n");
         expect([went, status === 0 ? "" : stderr]).toEqual([scenarios.map((scenario) => `ok: ${scenario.name}`), ""]);
       },
-      180_000,
+      240_000,
     );
   }
 }
