@@ -4,6 +4,7 @@ import { once } from "node:events";
 import { closeSync, existsSync, mkdtempSync, openSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { assert } from "../../src/lib/assert.ts";
 import { settingsOfNodes } from "../../src/runtime/bun_settings.ts";
 import { proaBinary, programOfNode } from "../helpers/binary.ts";
 import { freePorts } from "../helpers/free_port.ts";
@@ -234,6 +235,14 @@ export class RealCluster {
     } catch {
       return null; // not up, or cut off in the middle: the caller asks again
     }
+  }
+
+  /** The status of a running node. Repeats the request, because {@link status} gives up on a stalled node. */
+  async statusOf(id: number): Promise<StatusView> {
+    let status: StatusView | null = null;
+    await until(`node ${id} reports its status`, async () => (status = await this.status(id)) !== null);
+    assert(status !== null, `node ${id} reported no status`);
+    return status;
   }
 
   statuses(): Promise<readonly (StatusView | null)[]> {

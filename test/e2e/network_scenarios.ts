@@ -120,14 +120,14 @@ async function lossyAndRepeating(world: BrokenWorld): Promise<void> {
 async function deafFollower(world: BrokenWorld): Promise<void> {
   const { leader, others } = await world.roles();
   const [to = 0] = others;
-  const term = (await world.cluster.status(leader))?.term;
+  const term = (await world.cluster.statusOf(leader)).term;
   const heal = world.network.cut({ from: leader, to });
   await until("the follower misses its leader", async () => (await world.cluster.status(to))?.leader === null);
   await world.serves();
   heal();
   await world.cluster.caughtUp();
-  const after = await world.cluster.status(leader);
-  assert(after?.role === "leader" && after.term === term, "a deaf follower cost the leader its office");
+  const after = await world.cluster.statusOf(leader);
+  assert(after.role === "leader" && after.term === term, "a deaf follower cost the leader its office");
 }
 
 async function muteLeader(world: BrokenWorld): Promise<void> {
@@ -151,7 +151,7 @@ function isolate({ cluster, network }: BrokenWorld, id: number): Heal {
 async function flappingFollower(world: BrokenWorld): Promise<void> {
   const { leader, others } = await world.roles();
   const [follower = 0] = others;
-  const term = (await world.cluster.status(leader))?.term;
+  const term = (await world.cluster.statusOf(leader)).term;
   for (let i = 0; i < 3; i++) {
     const heal = isolate(world, follower);
     await world.hears(leader, follower, false);
@@ -164,8 +164,8 @@ async function flappingFollower(world: BrokenWorld): Promise<void> {
     await world.hears(leader, follower, true);
     await world.serves(2);
   }
-  const after = await world.cluster.status(leader);
-  assert(after?.role === "leader" && after.term === term, "a follower that comes and goes cost the leader its office");
+  const after = await world.cluster.statusOf(leader);
+  assert(after.role === "leader" && after.term === term, "a follower that comes and goes cost the leader its office");
 }
 
 async function flappingLeader(world: BrokenWorld): Promise<void> {
@@ -208,7 +208,7 @@ async function slowFollower(world: BrokenWorld): Promise<void> {
   const [slow = 0] = others;
   const heal = world.network.slow(slow, 250_000);
   await world.serves(16, 256 * 1024);
-  const lag = (await world.cluster.status(leader))?.peers.find(({ id }) => id === slow)?.lag ?? 0;
+  const lag = (await world.cluster.statusOf(leader)).peers.find(({ id }) => id === slow)?.lag ?? 0;
   assert(lag > 0, "4 MB went through a link of 250 kbit/s in no time");
   await world.serves(10);
   heal();

@@ -10,19 +10,23 @@ import { proaBinary } from "../helpers/binary.ts";
 import { freePort } from "../helpers/free_port.ts";
 import { run } from "../helpers/run.ts";
 import { seededRandom } from "../../src/lib/random.ts";
-import { onlyProtocol, stableLeader } from "../e2e/cluster.ts";
+import { onlyProtocol, type RealCluster, stableLeader, type StatusView } from "../e2e/cluster.ts";
 import { shareCluster } from "../e2e/shared_cluster.ts";
 import { until } from "../helpers/until.ts";
 
 proaBinary();
 const onCluster = shareCluster(3, stableLeader);
 
+function statusesOf(cluster: RealCluster): Promise<readonly StatusView[]> {
+  return Promise.all(cluster.ids.map((id) => cluster.statusOf(id)));
+}
+
 test(
   "100,000 random bytes on each port change nothing but a counter",
   onCluster(async (cluster) => {
     expect((await cluster.proa(["kv", "put", "a", "1"])).status).toBe(0);
     await cluster.caughtUp();
-    const before = await cluster.statuses();
+    const before = await statusesOf(cluster);
     const random = seededRandom(42);
     for (const id of cluster.ids) {
       const { replicate, service } = cluster.portsOf(id);
@@ -37,7 +41,7 @@ test(
         return counted(status) > counted(before[i] ?? null);
       }),
     );
-    const after = await cluster.statuses();
+    const after = await statusesOf(cluster);
     for (const [i, status] of after.entries()) {
       const { term, leader, state_hash } = before[i] ?? {};
       expect(status).toMatchObject({ term, leader, state_hash });
@@ -52,7 +56,7 @@ test(
   onCluster(async (cluster) => {
     expect((await cluster.proa(["kv", "put", "a", "1"])).status).toBe(0);
     await cluster.caughtUp();
-    const before = await cluster.statuses();
+    const before = await statusesOf(cluster);
     const [replicate, service] = [await freePort(), await freePort()];
     const ours = cluster.servers.split(";").slice(1).join(";");
     const servers = `1,127.0.0.1:${replicate},127.0.0.1:${service};${ours}`;
@@ -67,7 +71,7 @@ test(
         endpoints: `127.0.0.1:${service}`,
       });
       expect(alone.status).toBe(3);
-      for (const [i, status] of (await cluster.statuses()).entries()) {
+      for (const [i, status] of (await statusesOf(cluster)).entries()) {
         const { term, leader, state_hash } = before[i] ?? {};
         expect(status).toMatchObject({ term, leader, state_hash });
       }

@@ -11,15 +11,15 @@ test("20,000 puts in flight from four clients: no leader change, and every refus
   const cluster = await RealCluster.start(3, ["--election-timeout", "5s"]);
   try {
     const leader = await cluster.leader();
-    const before = await cluster.status(leader);
+    const before = await cluster.statusOf(leader);
     const line = `bench -e ${cluster.endpoints} --in-flight 5000 --duration 1s --warmup 1ms --json`;
     const ends = await Promise.all(
       Array.from({ length: 4 }, () => run(proaBinary(), line.split(" "), { env: process.env })),
     );
     const reports = ends.map(({ stdout }) => JSON.parse(stdout));
     expect(reports.map(({ unknown }) => unknown)).toEqual([0, 0, 0, 0]);
-    const after = await cluster.status(leader);
-    expect(after).toMatchObject({ role: "leader", term: before?.term });
+    const after = await cluster.statusOf(leader);
+    expect(after).toMatchObject({ role: "leader", term: before.term });
     expect(after.applied_index).toBeGreaterThan(before.applied_index); // not all was refused
   } finally {
     await cluster.stop();
