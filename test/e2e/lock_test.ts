@@ -48,7 +48,7 @@ class Locking {
     });
     child.stderr.setEncoding("utf8").on("data", (text: string) => (stderr += text));
     this.ended = new Promise((resolve) => {
-      child.on("exit", (status) => {
+      child.on("close", (status) => {
         begun.reject(new Error(`proa lock ended with ${status} before its program began: ${stderr}`));
         resolve({ status, stdout, stderr });
       });

@@ -130,7 +130,8 @@ test(
     a.signal("SIGHUP");
     await a.logs('"settings":"memory"');
     await a.ok(`${root} cluster add 2 ${b.at} --learner`);
-    expect(readFileSync(join(a.home, "audit"), "utf8")).toContain("members");
+    const audit = (): string => readFileSync(join(a.home, "audit"), "utf8");
+    await until("the new audit file has the change", () => Promise.resolve(audit().includes("members")));
     await b.start(
       `proa node start --id 2 --join ${a.service} --data n --cert ../a/tls/node-2.crt --cluster-key-file ../a/key`,
     );

@@ -33,6 +33,7 @@ test.skipIf(process.platform !== "linux")(
         const load = { ends: false };
         const clients = Array.from({ length: 20 }, (_, client) => writeUntilGone(cluster.endpoint(1), client, load));
         await until("clients write", async () => ((await cluster.status(1))?.applied_index ?? 0) > 50);
+        const logged = new Map(cluster.ids.map((id) => [id, cluster.log(id).length]));
         const exit = cluster.exitOf(1);
         process.kill(await cluster.pidOf(1), "SIGTERM");
         expect(await exit).toBe(143);
@@ -43,7 +44,12 @@ test.skipIf(process.platform !== "linux")(
 
         await hears("STOPPING=1");
         expect(told.filter((text) => text.includes("READY=1")).length).toBe(1);
-        expect([2, 3]).toContain((await Promise.all([2, 3].map((id) => cluster.status(id))))[0]?.leader ?? 0);
+        await until("node 2 knows the next leader", async () =>
+          [2, 3].includes((await cluster.status(2))?.leader ?? 0),
+        );
+        const next = await cluster.leader();
+        // A leadership transfer skips the pre-vote.
+        expect(cluster.log(next).slice(logged.get(next))).not.toContain("role=preCandidate");
       } finally {
         await cluster.stop();
         clearInterval(reading);
