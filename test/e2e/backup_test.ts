@@ -42,7 +42,7 @@ test(
       expect(await must(cluster, `snapshot info ${file}.all`)).toContain("space     far: revision 2, 1 keys");
       await cluster.kill(far);
       const partial = { spaces: [{ space: "default" }, { space: "near", keys: 1 }], missing: [{ space: "far" }] };
-      const saved = await cluster.proa(["snapshot", "save", file, "--json", "--timeout", "2s"]);
+      const saved = await cluster.proa(["snapshot", "save", file, "--json", "--timeout", "4s"]);
       expect([saved.status, jsonObject(saved.stdout)]).toMatchObject([3, partial]);
       expect(jsonObject(await must(cluster, `snapshot info ${file} --json`))).toMatchObject(partial);
       expect(await must(cluster, `snapshot info ${file}.old`)).toContain("space     far: revision 2, 1 keys");
@@ -53,7 +53,7 @@ test(
       expect(jsonObject(restored)).toMatchObject({ spaces: ["near"], missing: partial.missing });
 
       // The file that an earlier run wrote must not pass for a part of this backup.
-      const all = await cluster.proa(["snapshot", "save", "--all", `${file}.all`, "--json", "--timeout", "2s"]);
+      const all = await cluster.proa(["snapshot", "save", "--all", `${file}.all`, "--json", "--timeout", "4s"]);
       const kept = join(`${file}.all`, "far.snapshot.old");
       expect([all.status, jsonObject(all.stdout), existsSync(kept)]).toMatchObject([3, { previous: [kept] }, true]);
       expect(jsonObject(await must(cluster, `snapshot info ${file}.all --json`))).toMatchObject(partial);

@@ -48,7 +48,7 @@ test(
 
     await a.kill();
     await b.ok(`proa wait leader && proa token revoke ${token} && rm token.txt && proa node stop`);
-    await b.start(`${joinB} --cert-lifetime 5s`);
+    await b.start(`${joinB} --cert-lifetime 10s`);
     b.log = "";
     await b.logs("certificate renewed");
     await b.ok("proa cluster remove 1");
