@@ -12,6 +12,8 @@ import type { Exchange, HttpAnswer, HttpRequest } from "./exchange.ts";
 import { explainedBySpaces, pathInSpace } from "../space_path.ts";
 import { parseServerError } from "./server_error.ts";
 
+const tooLate: Setback = { reason: "no time left to send the request" };
+
 export interface HttpClientOptions {
   /** At least one `host:port`. Endpoints are tried in this order. */
   readonly endpoints: readonly string[];
@@ -184,7 +186,7 @@ export class HttpClient {
       if ("status" in result) return result;
       // An attempt that the deadline cut short must not hide the reason of an earlier one.
       const isCutShort = fairMs < (isRead ? readShareMs : probeShareMs) && !result.refusal && result.isAbsent !== true;
-      if (!isCutShort || !setbacks.has(endpoint)) setbacks.set(endpoint, result);
+      if (!(isCutShort || result === tooLate) || !setbacks.has(endpoint)) setbacks.set(endpoint, result);
     }
     return null;
   }
@@ -199,8 +201,7 @@ export class HttpClient {
     if (answer.status !== 200)
       return refusedBy(parseServerError(answer.body, answer.status) ?? notReady(sending.request, answer));
     const { refusalMs } = sending;
-    if (this.remainingMs() < (refusalMs === null ? sendMsMin : againMsMin + 2 * refusalMs))
-      return { reason: "ready, but too late" };
+    if (this.remainingMs() < (refusalMs === null ? sendMsMin : againMsMin + 2 * refusalMs)) return tooLate;
     if (sending.kind === "identified") sending.id ??= newRequestId(answer);
     return null;
   }

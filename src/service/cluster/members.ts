@@ -11,6 +11,7 @@ import { nodeTimeoutMs } from "../limits.ts";
 import { operation } from "../operation.ts";
 import { awaitSpaceVoters, surveyPauseMs, surveySpaceVoters } from "../spaces/space_voters.ts";
 import { blockedError, membershipError, spacesNamed } from "./membership_errors.ts";
+import { awaitFailureDetection } from "./recent_failures.ts";
 
 export interface MemberChange {
   readonly request: MembershipRequest;
@@ -42,6 +43,7 @@ export const changeMembers = operation<MemberChange, MemberChangeResult>({
     const { node } = call.context;
     if (request.kind === "add") checkServer(request.server);
     if (request.kind === "set") checkMajorityStays(call, request.voters);
+    await checkNewVoters(call, request);
     const outcome = await changeWithRetries(call, wanted);
     if (outcome.kind === "blocked") throw blockedError(outcome, node);
     if (outcome.kind === "demoted") await removeDemoted(call, outcome.leaving);
@@ -97,6 +99,20 @@ function checkMajorityStays({ context: { node } }: Call, wanted: readonly NodeId
     hint: "remove fewer than half of the voters at a time, and add the new voters first",
     final: true,
   });
+}
+
+/** On the leader, makes sure that the voters after `request` are judged by their current state. */
+async function checkNewVoters(call: Call, request: MembershipRequest): Promise<void> {
+  const { role, members, peers } = call.context.node.status(groupZero);
+  if (role !== "leader" || request.kind === "add") return;
+  const others = members.voters.filter((id) => "id" in request && id !== request.id);
+  const voters =
+    request.kind === "set" ? request.voters : request.kind === "promote" ? [...others, request.id] : others;
+  const added = voters.filter((id) => !members.voters.includes(id));
+  const isUnchanged = added.length === 0 && voters.length === members.voters.length;
+  // The leader rejects a learner without a log anyway, and with a more useful error.
+  if (isUnchanged || peers.some(({ id, match }) => added.includes(id) && match === 0)) return;
+  await awaitFailureDetection(call, voters);
 }
 
 function operandOf(request: MembershipRequest): unknown {

@@ -18,6 +18,7 @@ import { ownCaller } from "../access/access.ts";
 import { spacesEvent } from "../access/audit_events.ts";
 import { type Call, newestRevision, submit } from "../call.ts";
 import { agreeOnLevel } from "../cluster/level.ts";
+import { awaitFailureDetection } from "../cluster/recent_failures.ts";
 import { groupZero } from "../group.ts";
 import { operation } from "../operation.ts";
 import { awaitSpaceVoters } from "./space_voters.ts";
@@ -54,6 +55,7 @@ export async function changeSpace(call: Call, name: string, wishes: SpaceWishes)
   await newestRevision({ ...call, caller: ownCaller }); // with the newest members
   const { quotaBytes } = wishes;
   const voters = wishes.voters === undefined ? undefined : checkedVoters(call, wishes.voters, refuse);
+  await awaitFailureDetection(call, voters ?? []);
   await change(call, name, {
     kind: "change",
     id,
