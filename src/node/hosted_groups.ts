@@ -15,6 +15,7 @@ import {
   type Index,
   type Message,
   type Millis,
+  membersOf,
   newMembership,
   noMembership,
   type Restored,
@@ -84,6 +85,18 @@ export class HostedGroups {
 
   has(group: GroupId): boolean {
     return this.groups.has(group);
+  }
+
+  /**
+   * Whether no leader will ever contact this node's replica. A leader began to add the node, that entry was lost with
+   * the leader, and the space has since moved elsewhere. The replica is kept, because a node never rejoins a group
+   * that it dropped (rule G1).
+   */
+  isAbandoned(group: GroupId): boolean {
+    const { view } = this.of(group).group.raft;
+    if (group === groupZero || view.leader !== null || view.isVoter) return false;
+    const isUnwanted = this.directory.byId(group)?.voters?.includes(view.id) === false;
+    return isUnwanted && !membersOf(view.committedMembership).includes(view.id);
   }
 
   of(group: GroupId): HostedGroup<StoreMachine> {

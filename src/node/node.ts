@@ -193,6 +193,11 @@ export class Node implements NodeService {
   }
 
   hosts(group: GroupId): boolean {
+    return this.hasReplica(group) && !this.groups.isAbandoned(group);
+  }
+
+  /** Like {@link hosts}, but includes a replica that serves no requests. */
+  hasReplica(group: GroupId): boolean {
     return this.groups.has(group);
   }
 

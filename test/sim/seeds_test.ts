@@ -16,6 +16,10 @@ test("seed 13716: a new leader does not move its space to nodes that are down", 
   expect(runSeed(13716).failure).toBe(null);
 });
 
+test("seed 29919: a node whose addition to a space was lost and then cancelled does not host the space", () => {
+  expect(runSeed(29919).failure).toBe(null);
+});
+
 test("seed 282: a condition on a range is not a read of its first key", () => {
   expect(runSeed(282).failure).toBe(null);
 });

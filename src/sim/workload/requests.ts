@@ -56,7 +56,7 @@ export function askToWrite(site: Site, question: WriteQuestion): void {
   };
   const wasSent = ask(site, question, (node, end) => {
     const { group } = site;
-    if (!node.hosts(group)) return end(() => judge(notHosted));
+    if (!node.hasReplica(group)) return end(() => judge(notHosted));
     node.write(group, { ...question.request, stamp: node.rules(group).stamp }, (outcome) => end(() => judge(outcome)));
   });
   if (!wasSent) question.onRefused();
@@ -65,7 +65,7 @@ export function askToWrite(site: Site, question: WriteQuestion): void {
 export function askToRead(site: Site, question: ReadQuestion): void {
   ask(site, question, (node, end) => {
     const { group } = site;
-    if (!node.hosts(group)) return end(() => refusal(site, notHosted));
+    if (!node.hasReplica(group)) return end(() => refusal(site, notHosted));
     node.read(group, question.request, (outcome) => {
       end(() => {
         if (outcome.kind === "notApplied") return refusal(site, outcome);

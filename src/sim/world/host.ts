@@ -141,7 +141,8 @@ export class Host {
           `n${this.id} keeps ${snapshotNames.join(", ")} when it starts, and a log begins after one of its own (P10)`,
       );
       const { node } = this.running;
-      for (const { group, safety } of this.around.groups.all) if (node.hosts(group)) safety.onBoot(node.inspect(group));
+      for (const { group, safety } of this.around.groups.all)
+        if (node.hasReplica(group)) safety.onBoot(node.inspect(group));
     } catch (error) {
       if (!this.isDamage(error)) throw error;
       this.around.trace.note(this.id, () => `n${this.id} does not start: ${error.message}`);

@@ -110,7 +110,8 @@ export class Incarnation {
 
   /** Checks the invariants of each of the node's groups after a turn. */
   afterTurn(): void {
-    for (const [group, watch] of this.watches) if (this.node.hosts(group)) watch.afterTurn(this.node.inspect(group));
+    for (const [group, watch] of this.watches)
+      if (this.node.hasReplica(group)) watch.afterTurn(this.node.inspect(group));
     const { state } = this;
     this.around.trace.note(
       state.log.lastIndex,
@@ -121,7 +122,7 @@ export class Incarnation {
 
   /** Checks each group against the run's records: see {@link GroupWatch.observe}. */
   observe(): void {
-    for (const [group, watch] of this.watches) if (this.node.hosts(group)) watch.observe(this.node.inspect(group));
+    for (const [group, watch] of this.watches) if (this.node.hasReplica(group)) watch.observe(this.node.inspect(group));
   }
 
   /** Ends the node: its timers no longer fire, and it sends nothing more. */
@@ -145,7 +146,7 @@ export class Incarnation {
   private onLeaving(message: Message): void {
     this.options.onLeaving();
     const { group } = message;
-    if (!this.node.hosts(group) || message.kind === "Pulse") return;
+    if (!this.node.hasReplica(group) || message.kind === "Pulse") return;
     this.observe();
     this.around.groups.of(group).safety.onLeaving(message, this.node.inspect(group).log.commitIndex);
   }
