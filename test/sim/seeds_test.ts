@@ -20,6 +20,10 @@ test("seed 29919: a node whose addition to a space was lost and then cancelled d
   expect(runSeed(29919).failure).toBe(null);
 });
 
+test("seed 40900: a lease counts from the slice of an entry that renews it", () => {
+  expect(runSeed(40900).failure).toBe(null);
+});
+
 test("seed 282: a condition on a range is not a read of its first key", () => {
   expect(runSeed(282).failure).toBe(null);
 });

@@ -91,9 +91,14 @@ export class Reference {
     return this.store.written.has(value);
   }
 
+  /** Called when any node begins to apply an entry. */
+  onApplying({ index }: Entry, now: Millis): void {
+    if (index > this.appliedIndex) this.leases.onApplying(now);
+  }
+
   /** Applies the next entry. Called when the first node applies it. */
   apply(entry: Entry, now: Millis): void {
-    this.leases.now = now;
+    this.leases.onApplied(now);
     assert(entry.index === this.stages.length, "the reference sees every entry once, in order");
     const done: Executed[] = [];
     if (entry.kind === "commands") {

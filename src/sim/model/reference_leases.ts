@@ -11,7 +11,7 @@ interface Lease {
   readonly bound: boolean;
   /** The sequence number of its grant or latest renewal. */
   renewal: number;
-  /** When the first node applied that grant or renewal. No client counts from a later time. */
+  /** When the first node began to apply that grant or renewal. No client counts from a later time. */
   begunAt: Millis;
 }
 
@@ -19,14 +19,26 @@ export class ReferenceLeases {
   private readonly byId = new Map<number, Lease>();
   /** How many grants and renewals there were. */
   private counted = 0;
-  /** The time of the entry that is being applied. */
-  now: Millis = 0;
+  /** When the first node began to apply the current entry, and when the first finished. */
+  private entry: { readonly begunAt: Millis; readonly endedAt: Millis } = { begunAt: 0, endedAt: 0 };
+  private nextBegunAt: Millis | null = null;
 
   /** With `clocksLeap`, clock error is unbounded, so the time at which a lease may end is unknown. */
   constructor(private readonly clocksLeap: boolean) {}
 
   get size(): number {
     return this.byId.size;
+  }
+
+  /** A node begins to apply the next entry. It counts a lease from the slice that grants or renews it. */
+  onApplying(now: Millis): void {
+    this.nextBegunAt ??= now;
+  }
+
+  /** The next entry becomes the current one. */
+  onApplied(now: Millis): void {
+    this.entry = { begunAt: this.nextBegunAt ?? now, endedAt: now };
+    this.nextBegunAt = null;
   }
 
   has(id: number): boolean {
@@ -38,7 +50,7 @@ export class ReferenceLeases {
     if (this.byId.has(id)) return null;
     do this.counted++;
     while (id === 0 && this.byId.has(this.counted));
-    const lease = { id: id === 0 ? this.counted : id, ttlMs, bound, renewal: this.counted, begunAt: this.now };
+    const lease = { id: id === 0 ? this.counted : id, ttlMs, bound, renewal: this.counted, begunAt: this.entry.begunAt };
     this.byId.set(lease.id, lease);
     return { kind: "granted", id: lease.id, ttlMs };
   }
@@ -47,7 +59,7 @@ export class ReferenceLeases {
     const lease = this.byId.get(id);
     if (lease === undefined) return { kind: "missing", id };
     lease.renewal = ++this.counted;
-    lease.begunAt = this.now;
+    lease.begunAt = this.entry.begunAt;
     return { kind: "granted", id, ttlMs: lease.ttlMs };
   }
 
@@ -55,7 +67,7 @@ export class ReferenceLeases {
   expires({ id, renewal }: { readonly id: number; readonly renewal: number }): boolean {
     const lease = this.byId.get(id);
     if (lease?.renewal !== renewal) return false;
-    const lasted = this.now - lease.begunAt;
+    const lasted = this.entry.endedAt - lease.begunAt;
     check(
       this.clocksLeap || lasted >= lease.ttlMs / (1 + driftMax) - 0.001,
       "lease",

@@ -138,6 +138,7 @@ export class Incarnation {
     );
     this.watches.set(group, new GroupWatch(watched.safety));
     return new ObservedStore({
+      onApplying: (entry) => watched.reference.onApplying(entry, this.around.timeline.now),
       onApplied: (entry, stateHash, spaces) => this.onApplied(watched, { entry, stateHash, spaces }),
       onRestored: (index, stateHash) => watched.safety.applied.onRestored(index, stateHash),
     });

@@ -6,6 +6,7 @@ import { writeRange } from "../../wire/mod.ts";
 import { check } from "../run/violation.ts";
 
 export interface StoreObserver {
+  readonly onApplying: (entry: Entry) => void;
   readonly onApplied: (entry: Entry, stateHash: string, spaces: Spaces) => void;
   readonly onRestored: (index: Index, stateHash: string) => void;
 }
@@ -28,7 +29,10 @@ export class ObservedStore extends Store {
   }
 
   override applySlice(entry: Entry, results: ByteWriter | null, keysMax: number): boolean {
-    if (!this.isApplying) this.before = this.shown();
+    if (!this.isApplying) {
+      this.before = this.shown();
+      this.observer.onApplying(entry);
+    }
     if (super.applySlice(entry, results, keysMax)) {
       this.observer.onApplied(entry, this.stateHash(), this.spaces);
       return true;
