@@ -50,7 +50,13 @@ export class ReferenceLeases {
     if (this.byId.has(id)) return null;
     do this.counted++;
     while (id === 0 && this.byId.has(this.counted));
-    const lease = { id: id === 0 ? this.counted : id, ttlMs, bound, renewal: this.counted, begunAt: this.entry.begunAt };
+    const lease = {
+      id: id === 0 ? this.counted : id,
+      ttlMs,
+      bound,
+      renewal: this.counted,
+      begunAt: this.entry.begunAt,
+    };
     this.byId.set(lease.id, lease);
     return { kind: "granted", id: lease.id, ttlMs };
   }
