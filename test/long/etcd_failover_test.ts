@@ -10,10 +10,12 @@ import {
 } from "../../src/protocols/etcd/proto/cluster_messages.ts";
 import { PutRequest, PutResponse, WatchRequest, WatchResponse } from "../../src/protocols/etcd/proto/kv_messages.ts";
 import { bytes, EtcdClient, text } from "../etcd/etcd_cluster.ts";
-import { freePort } from "../helpers/free_port.ts";
+import { proaBinary } from "../helpers/binary.ts";
+import { freePorts } from "../helpers/free_port.ts";
 import { until } from "../helpers/until.ts";
-import { withDemo } from "../e2e/local_demo.ts";
+import { RealCluster, stableLeader, withLogs } from "../e2e/cluster.ts";
 
+const binary = proaBinary();
 const watchesCount = 1000;
 const contenders = 100;
 const putsCount = 40;
@@ -39,13 +41,19 @@ async function insist<T>(attempt: (tries: number) => Promise<T>): Promise<T> {
   }
 }
 
+/** Runs `body` with three nodes that serve the etcd API. `ports` lists their etcd ports in the order of the node ids. */
+async function withEtcdCluster(body: (cluster: RealCluster, ports: readonly number[]) => Promise<void>): Promise<void> {
+  const ports = await freePorts(3);
+  const programs = Object.fromEntries(ports.map((port, at) => [at + 1, ["env", `PROA_ETCD_PORT=${port}`, binary]]));
+  const cluster = await RealCluster.start(3, stableLeader, { programs });
+  await withLogs(cluster, () => body(cluster, ports)).finally(() => cluster.stop());
+}
+
 test("when the leader is killed, each watch sees every event once and in order, and no lock has two holders", () =>
-  withDemo(async (demo) => {
-    const port = await freePort();
-    expect(await demo.proa(`demo up --etcd-port ${port}`)).toMatchObject({ status: 0 });
-    const { leader } = await demo.status();
+  withEtcdCluster(async (cluster, ports) => {
+    const leader = await cluster.leader();
     const alive = [1, 2, 3].filter((id) => id !== leader);
-    const clients = await Promise.all(alive.map((id) => EtcdClient.connect(port + id - 1)));
+    const clients = await Promise.all(alive.map((id) => EtcdClient.connect(ports[id - 1] ?? 0)));
     const clientOf = (number: number): EtcdClient => clients[number % clients.length] as EtcdClient;
     const seen = Array.from({ length: watchesCount }, (): string[] => []);
     for (const [number, events] of seen.entries()) follow(clientOf(number), events).catch(() => undefined); // ends with its client
@@ -79,7 +87,7 @@ test("when the leader is killed, each watch sees every event once and in order, 
     );
     const values = Array.from({ length: putsCount }, (_, number) => String(number));
     for (const value of values) {
-      if (Number(value) === putsCount / 2) await demo.proa("demo kill leader");
+      if (Number(value) === putsCount / 2) await cluster.kill(await cluster.leader());
       const request = { key: bytes("event"), value: bytes(value) };
       await insist((tries) => clientOf(tries).call("etcdserverpb.KV/Put", [PutRequest, PutResponse], request));
     }
