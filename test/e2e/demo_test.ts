@@ -12,6 +12,7 @@ import { processRuns } from "../../src/local/processes.ts";
 import { parseServers } from "../../src/local/server_list.ts";
 import { lockDirectory } from "../../src/storage/mod.ts";
 import { proaBinary } from "../helpers/binary.ts";
+import { freePorts } from "../helpers/free_port.ts";
 import { run } from "../helpers/run.ts";
 import { openSqlite } from "../helpers/runtime.ts";
 import { until } from "../helpers/until.ts";
@@ -169,7 +170,9 @@ test("a taken port moves all nodes, and every command follows: env, and the logs
     server.listen(taken, "127.0.0.1");
     await until("the port is taken", async () => !(await portIsFree("127.0.0.1", taken)));
     try {
-      const up = await demo.proa("demo up --nodes 4");
+      const [etcdPort = 0] = await freePorts(4);
+      const up = await demo.proa(`demo up --nodes 4 --etcd-port ${etcdPort}`);
+      expect(await (await fetch(`http://127.0.0.1:${etcdPort + 3}/version`)).text()).toContain("etcdserver");
       expect(up.stdout).toMatch(/not the default ports, because \d+ is in use/);
       expect((await demo.proa("kv put a 1")).status).toBe(0);
       expect((await demo.status()).nodes.map(({ service }) => service)).not.toContain(`127.0.0.1:${taken}`);
