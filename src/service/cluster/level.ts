@@ -57,12 +57,14 @@ async function refuseOldMembers(call: Call, level: number): Promise<void> {
   });
   if (lacking.length === 0) return;
   const old = lacking.filter(({ status }) => status !== null);
+  const isOne = lacking.length === 1;
   const why =
     old.length > 0
       ? `${namesOf(old)} an older build, which could not read the log from then on`
-      : `node ${lacking.map(({ id }) => id).join(", ")} does not respond, and may run an older build`;
+      : `${isOne ? "node" : "nodes"} ${lacking.map(({ id }) => id).join(", ")} ${isOne ? "does" : "do"} not respond, and may run an older build`;
+  const first = old.length > 0 ? "upgrade all members" : "start all members";
   throw new ProaError("UPGRADE_NEEDED", `Cannot continue: ${why}`, {
-    hint: "upgrade all members first, or remove those that are gone: proa cluster status",
+    hint: `${first} first, or remove those that are gone: proa cluster status`,
     passing: old.length === 0,
   });
 }
