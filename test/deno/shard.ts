@@ -1,5 +1,5 @@
 /**
- * Deno loads all modules again for each test file, which takes as long as the tests. The files of this directory
+ * Deno loads all modules again for each test file, which slows the run. The files of this directory
  * therefore each import a share of the portable tests.
  */
 import { readdirSync } from "node:fs";
