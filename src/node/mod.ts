@@ -33,3 +33,4 @@ export type { NodeStatus } from "./status.ts";
 export type { Blocker, GuardedChange, GuardedOutcome } from "./removals.ts";
 export type { SpaceVoters } from "./space_reconciler.ts";
 export { type NodeHealth, unmonitored } from "./health.ts";
+export { targetOf } from "../replica/mod.ts";

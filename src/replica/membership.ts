@@ -35,7 +35,7 @@ export interface WishProblem {
 
 /** The voters and learners that `request` results in. `servers` holds the members' current addresses. */
 export function targetOf(
-  current: Membership,
+  current: Pick<Membership, "voters" | "learners" | "retired">,
   request: MembershipRequest,
   servers: readonly Server[],
 ): MembershipTarget | WishProblem {

@@ -2,7 +2,7 @@
 import { throwUncaught } from "../../net/http/failure_boundary.ts";
 import { invalidRequest, ProaError } from "../../lib/errors.ts";
 import { sleep } from "../../lib/sleep.ts";
-import type { GuardedOutcome, MembershipRequest, SpaceVoters } from "../../node/mod.ts";
+import { type GuardedOutcome, type MembershipRequest, type SpaceVoters, targetOf } from "../../node/mod.ts";
 import type { Membership, NodeId, Server } from "../../raft/mod.ts";
 import { type Call, remainingMs } from "../call.ts";
 import { ownCaller } from "../access/access.ts";
@@ -103,11 +103,11 @@ function checkMajorityStays({ context: { node } }: Call, wanted: readonly NodeId
 
 /** On the leader, makes sure that the voters after `request` are judged by their current state. */
 async function checkNewVoters(call: Call, request: MembershipRequest): Promise<void> {
-  const { role, members, peers } = call.context.node.status(groupZero);
-  if (role !== "leader" || request.kind === "add") return;
-  const others = members.voters.filter((id) => "id" in request && id !== request.id);
-  const voters =
-    request.kind === "set" ? request.voters : request.kind === "promote" ? [...others, request.id] : others;
+  const { node } = call.context;
+  const { role, members, peers } = node.status(groupZero);
+  const target = targetOf(members, request, node.servers);
+  if (role !== "leader" || "reason" in target) return;
+  const { voters } = target;
   const added = voters.filter((id) => !members.voters.includes(id));
   const isUnchanged = added.length === 0 && voters.length === members.voters.length;
   // The leader rejects a learner without a log anyway, and with a more useful error.

@@ -8,8 +8,8 @@ import type { NodeId, Server } from "../../raft/mod.ts";
 import { type Call, remainingMs } from "../call.ts";
 import { membershipError } from "./membership_errors.ts";
 
-/** The time after which every leader has noticed a failure, in election timeouts. A busy one needs up to five. */
-const detectionTimeouts = 5.5;
+/** The time after which every leader has noticed a failure, in election timeouts. */
+const detectionTimeouts = defaultLimits.silenceTimeoutsMax + 0.5;
 /** The share of the caller's remaining time that the check may use. */
 const budgetShare = 0.8;
 
