@@ -71,7 +71,8 @@ export interface RpcResponse extends RpcResponseHeader {
 
 const flagProof = 0x80;
 const utf8 = new TextEncoder();
-const kinds = ["", "write", "read", "watch", "status"] as const;
+/** The kinds of requests, by their number on the wire. */
+export const requestKinds = ["", "write", "read", "watch", "status"] as const;
 /** The array positions are the numbers on the wire. */
 const consistencies = ["linearizable", "stale", "lease"] as const;
 const statuses = ["ok", "notApplied", "unknown", "invalid"] as const;
@@ -86,7 +87,7 @@ export function writeRequestHeader(
   assert(header.hops >= 0 && header.hops <= 0xff, "hops out of range");
   writer.u8(rpcVersion);
   const { proof } = header;
-  writer.u8(kinds.indexOf(header.kind) | (proof === undefined ? 0 : flagProof));
+  writer.u8(requestKinds.indexOf(header.kind) | (proof === undefined ? 0 : flagProof));
   writer.u8(consistencies.indexOf(header.consistency));
   writer.u8(header.hops);
   writer.u32(requestId);
@@ -104,7 +105,7 @@ export function decodeRequest(frame: Uint8Array): RpcRequest {
   const reader = new ByteReader(frame);
   readVersion(reader);
   const first = reader.u8();
-  const kind = kinds[first & ~flagProof];
+  const kind = requestKinds[first & ~flagProof];
   if (kind === undefined || kind === "") throw new CorruptError("a kind of request that is not known");
   const consistency = consistencies[reader.u8()];
   if (consistency === undefined) throw new CorruptError("a consistency that is not known");

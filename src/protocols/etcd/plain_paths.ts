@@ -14,44 +14,46 @@ import { probes } from "./probes.ts";
 const json = { "content-type": "application/json" };
 const text = { "content-type": "text/plain; charset=utf-8" };
 
-type Answer = (request: ServerRequest) => ServerResponse | Promise<ServerResponse>;
+type Answer = (request: ServerRequest, port: PlainPort) => ServerResponse | Promise<ServerResponse>;
 
-export class PlainPaths {
-  private readonly answers: ReadonlyMap<string, Answer> = new Map<string, Answer>([
-    ["/version", () => new ServerResponse(JSON.stringify(versions), { headers: json })],
-    ...[...probes].map(([path, probe]): [string, Answer] => [
-      path,
-      ({ url }) => probe(this.service, new URL(url).searchParams),
-    ]),
-    ["/metrics", (request) => this.metrics(request)],
-  ]);
-
-  constructor(
-    private readonly service: ServiceContext,
-    private readonly contextOf: ContextOf,
-    private readonly scrape: Scrape,
-  ) {}
-
-  answer(request: ServerRequest, path: string): ServerResponse | Promise<ServerResponse> {
-    const found = this.answers.get(path);
-    if (found === undefined) return new ServerResponse("404 page not found\n", { status: 404, headers: text });
-    return request.method === "GET" || request.method === "HEAD" ? found(request) : wrongMethod("GET");
-  }
-
-  private async metrics(request: ServerRequest): Promise<ServerResponse> {
-    const { headers, client } = request;
-    const context = this.contextOf({ client, metadata: (name) => headers.get(name) });
-    try {
-      const metrics = await this.scrape(clusterCallOf(context), headers.get("accept"));
-      return new ServerResponse(metrics.text, {
-        headers: { "content-type": metrics.contentType, "cache-control": "no-store" },
-      });
-    } catch (error) {
-      const status = error instanceof ProaError ? statusOfError(error, context.user) : null;
-      if (status === null) throw error;
-      return errorAnswer(status);
-    }
-  }
+export interface PlainPort {
+  readonly service: ServiceContext;
+  readonly contextOf: ContextOf;
+  readonly scrape: Scrape;
 }
 
 const versions = { etcdserver: etcdVersion, etcdcluster: etcdClusterVersion, storage: etcdClusterVersion };
+
+const answers: ReadonlyMap<string, Answer> = new Map<string, Answer>([
+  ["/version", () => new ServerResponse(JSON.stringify(versions), { headers: json })],
+  ...[...probes].map(([path, probe]): [string, Answer] => [
+    path,
+    ({ url }, { service }) => probe(service, new URL(url).searchParams),
+  ]),
+  ["/metrics", metrics],
+]);
+
+export const plainPathNames: readonly string[] = [...answers.keys()];
+
+export function answerPlainPath(
+  port: PlainPort,
+  request: ServerRequest,
+  path: string,
+): ServerResponse | Promise<ServerResponse> {
+  const found = answers.get(path);
+  if (found === undefined) return new ServerResponse("404 page not found\n", { status: 404, headers: text });
+  return request.method === "GET" || request.method === "HEAD" ? found(request, port) : wrongMethod("GET");
+}
+
+async function metrics(request: ServerRequest, { contextOf, scrape }: PlainPort): Promise<ServerResponse> {
+  const { headers, client } = request;
+  const context = contextOf({ client, metadata: (name) => headers.get(name) });
+  try {
+    const { text, contentType } = await scrape(clusterCallOf(context), headers.get("accept"));
+    return new ServerResponse(text, { headers: { "content-type": contentType, "cache-control": "no-store" } });
+  } catch (error) {
+    const status = error instanceof ProaError ? statusOfError(error, context.user) : null;
+    if (status === null) throw error;
+    return errorAnswer(status);
+  }
+}

@@ -29,7 +29,7 @@ import { MemberUpkeep } from "./member_upkeep.ts";
 import { Members } from "./members.ts";
 import { etcdMetrics } from "./metrics.ts";
 import { PeerSamples } from "./peer_samples.ts";
-import { PlainPaths } from "./plain_paths.ts";
+import { answerPlainPath, type PlainPort } from "./plain_paths.ts";
 import { grpcMethodOf, type Rpc } from "./rpc.ts";
 import { type EtcdOptions, etcdSettings, messageBytesMaxOf } from "./settings.ts";
 import { Traffic } from "./traffic.ts";
@@ -60,7 +60,7 @@ export interface EtcdListener {
 interface Api {
   readonly methods: ReadonlyMap<string, GrpcMethod>;
   readonly gateway: JsonGateway | null;
-  readonly plain: PlainPaths;
+  readonly plain: PlainPort;
   readonly traffic: Traffic;
   readonly messageBytesMax: number;
 }
@@ -113,7 +113,7 @@ export async function startEtcdServer(options: EtcdServerOptions): Promise<EtcdS
   const api = {
     methods: new Map(rpcs.map((rpc) => [rpc.path, grpcMethodOf(rpc, contextOf)])),
     gateway: settings.hasGateway ? new JsonGateway(rpcs, receive, contextOf, service) : null,
-    plain: new PlainPaths(service, contextOf, scraper(metrics, settings.hasPublicMetrics ? "nothing" : "user")),
+    plain: { service, contextOf, scrape: scraper(metrics, settings.hasPublicMetrics ? "nothing" : "user") },
     traffic,
     messageBytesMax,
   };
@@ -191,7 +191,8 @@ function serve(
   });
 }
 
-function rpcsOf(members: Members, traffic: Traffic, compactions: Compactions): readonly Rpc[] {
+/** Every call of the API. */
+export function rpcsOf(members: Members, traffic: Traffic, compactions: Compactions): readonly Rpc[] {
   return [
     ...authService(),
     ...kvService(),
@@ -205,10 +206,10 @@ function rpcsOf(members: Members, traffic: Traffic, compactions: Compactions): r
   ];
 }
 
-async function answer(request: ServerRequest, gateway: JsonGateway | null, plain: PlainPaths): Promise<ServerResponse> {
+async function answer(request: ServerRequest, gateway: JsonGateway | null, plain: PlainPort): Promise<ServerResponse> {
   if (request.method === "OPTIONS") return new ServerResponse(null); // a CORS preflight needs only the headers
   const path = new URL(request.url).pathname;
-  return (await gateway?.answer(request, path)) ?? plain.answer(request, path);
+  return (await gateway?.answer(request, path)) ?? answerPlainPath(plain, request, path);
 }
 
 /** Runs the checks of origin and certificate. Returns and audits their denial. */
