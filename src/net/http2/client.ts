@@ -257,10 +257,11 @@ export class GrpcClient {
       this.grant(stream, call.receivedBytes);
       call.receivedBytes = 0;
     }
-    const problem = call.reader.push(payload);
+    const { reader, listener } = call;
+    reader.push(payload);
+    while (reader.problem === null && reader.hasMessage) listener.message(reader.take());
+    const { problem } = reader;
     if (problem !== null) return this.end(stream, new GrpcError(problem.code, problem.message));
-    for (let message = call.reader.next(); message !== null; message = call.reader.next())
-      call.listener.message(message);
     if ((flags & frameFlags.endStream) !== 0)
       this.end(stream, new GrpcError(grpcCodes.internal, "the call ended without a status"));
   }

@@ -40,6 +40,12 @@ export interface UnaryGrpcCall extends GrpcCall {
   respondFrom(source: MessageSource): void;
 }
 
+export interface StreamGrpcCall extends GrpcCall {
+  /** Holds back messages and the end of the request stream, until each `pause` was followed by one `resume`. */
+  pause(): void;
+  resume(): void;
+}
+
 export interface GrpcReceiver {
   /** A message, which the receiver owns. */
   message(bytes: Uint8Array): void;
@@ -58,7 +64,7 @@ export type GrpcMethod =
    */
   | { readonly kind: "unary"; readonly call: (message: Uint8Array, call: UnaryGrpcCall) => (() => void) | undefined }
   /** Receives and sends any number of messages. */
-  | { readonly kind: "stream"; readonly open: (call: GrpcCall) => GrpcReceiver };
+  | { readonly kind: "stream"; readonly open: (call: StreamGrpcCall) => GrpcReceiver };
 
 export interface GrpcOptions {
   /** By path: `/package.Service/Method`. */
@@ -124,8 +130,9 @@ export class GrpcHandler implements Http2Handler {
         budget: this.budget,
         isPaced: this.paced.has(method),
       });
-    const call = new Call(stream, headers);
-    return new CallReceiver(call, method.open(call), new MessageReader(messageBytesMax, this.budget));
+    const call = new StreamCall(stream, headers, new MessageReader(messageBytesMax, this.budget));
+    call.receiver = method.open(call);
+    return call;
   }
 
   /** The requested method; null if the call was rejected and has ended. */
@@ -276,31 +283,40 @@ function escaped(message: string): string {
   ).join("");
 }
 
-/** Hands the messages of one call to its method. */
-class CallReceiver implements RequestReceiver {
+/** A streaming call, which hands its messages to its method one at a time. */
+class StreamCall extends Call implements RequestReceiver, StreamGrpcCall {
+  receiver: GrpcReceiver | null = null;
+  private pauses = 0;
+  /** Whether the client has ended its side, and the method has not been told yet. */
+  private owesEnd = false;
+
   constructor(
-    private readonly call: Call,
-    private readonly receiver: GrpcReceiver,
+    stream: AnswerStream,
+    headers: readonly HeaderField[],
     private readonly reader: MessageReader,
-  ) {}
+  ) {
+    super(stream, headers);
+  }
+
+  pause(): void {
+    this.pauses++;
+    this.stream.pause();
+  }
+
+  resume(): void {
+    if (--this.pauses === 0) queueMicrotask(this.deliverLater); // the caller may be handling a message
+  }
 
   data(bytes: Uint8Array, isLast: boolean): void {
-    const { call, reader, receiver } = this;
-    if (call.isEnded()) return reader.release();
-    const problem = reader.push(bytes);
-    if (problem !== null) {
-      call.end(problem);
-      reader.release();
-      return receiver.cancelled();
-    }
-    for (let message = reader.next(); message !== null && !call.isEnded(); message = reader.next())
-      receiver.message(message);
-    if (isLast && !call.isEnded()) receiver.ended();
-    if (isLast) reader.release();
+    this.reader.push(bytes);
+    this.owesEnd = isLast;
+    this.deliver();
+    const { overload } = this.reader;
+    if (overload !== null) this.abort(overload);
   }
 
   drained(): void {
-    this.receiver.drained?.();
+    this.receiver?.drained?.();
   }
 
   closed(): void {
@@ -308,9 +324,42 @@ class CallReceiver implements RequestReceiver {
   }
 
   cancelled(): boolean {
-    this.receiver.cancelled();
-    this.call.abandon();
+    this.receiver?.cancelled();
+    this.abandon();
     return false;
+  }
+
+  private readonly deliverLater = (): void => {
+    try {
+      this.deliver();
+    } catch (error) {
+      this.stream.fail(error);
+    }
+  };
+
+  private deliver(): void {
+    const { reader } = this;
+    while (!this.isEnded() && this.pauses === 0) {
+      const { problem } = reader;
+      if (problem !== null) return this.abort(problem);
+      if (!reader.hasMessage) return this.awaitInput();
+      this.receiver?.message(reader.take());
+    }
+    if (this.isEnded()) reader.release();
+  }
+
+  private awaitInput(): void {
+    this.stream.resume();
+    if (!this.owesEnd) return;
+    this.owesEnd = false;
+    this.reader.release();
+    this.receiver?.ended();
+  }
+
+  private abort(status: GrpcStatus): void {
+    this.end(status);
+    this.reader.release();
+    this.receiver?.cancelled();
   }
 }
 
@@ -399,15 +448,14 @@ class UnaryCall extends Call implements RequestReceiver, UnaryGrpcCall {
   private gather(bytes: Uint8Array, isLast: boolean): void {
     const { messageBytesMax, budget } = this.options;
     const reader = (this.reader ??= new MessageReader(messageBytesMax, budget));
-    const problem = this.isOver ? null : reader.push(bytes);
+    reader.push(bytes);
+    const problem = reader.problem ?? (reader.hasMessage ? null : reader.overload);
     if (problem !== null) this.end(problem);
-    if (this.isOver) return reader.release();
-    if (!isLast && reader.count <= 1) return;
-    const message = reader.next();
-    const isMore = message !== null && reader.next() !== null;
-    reader.release();
-    if (message === null) this.end({ code: grpcCodes.internal, message: "a unary call has no request message" });
-    else if (isMore) this.end({ code: grpcCodes.internal, message: "a unary call has more than one request message" });
-    else this.start(message);
+    else if (reader.hasMore)
+      this.end({ code: grpcCodes.internal, message: "a unary call has more than one request message" });
+    else if (isLast && !reader.hasMessage)
+      this.end({ code: grpcCodes.internal, message: "a unary call has no request message" });
+    if (this.isOver) reader.release();
+    else if (isLast) this.start(reader.take());
   }
 }

@@ -1,6 +1,5 @@
 /** Extracts the messages of one gRPC call from its DATA frames, within a memory budget that all calls share. */
 import { u32At } from "../../lib/byte_reader.ts";
-import { RingQueue } from "../../lib/ring_queue.ts";
 import { InputBuffer } from "../http/input_buffer.ts";
 import { grpcCodes, type GrpcStatus } from "./status.ts";
 
@@ -12,71 +11,74 @@ export interface Budget {
 /** A compression flag and a length precede each message. */
 const prefixBytes = 5;
 
+/** Messages stay in one buffer until they are taken, so a waiting message takes no more memory than its bytes. */
 export class MessageReader {
-  /** The incomplete message, with its prefix. */
-  private readonly partial = new InputBuffer();
-  private readonly complete = new RingQueue<Uint8Array>();
-  private heldBytes = 0;
+  private readonly input = new InputBuffer();
 
   constructor(
     private readonly messageBytesMax: number,
     private readonly budget: Budget,
   ) {}
 
-  /** The number of complete messages. */
-  get count(): number {
-    return this.complete.length;
+  /** The received bytes that were not taken yet. */
+  get length(): number {
+    return this.input.length;
   }
 
-  /** Adds the payload of a frame. Returns the status that must end the call, if any. */
-  push(part: Uint8Array): GrpcStatus | null {
-    const { partial } = this;
-    this.hold(part.length);
-    for (let rest = part; rest.length > 0;) {
-      const start = partial.length === 0 ? rest : partial.bytes;
-      const wanted = start.length < prefixBytes ? prefixBytes : prefixBytes + u32At(start, 1);
-      if (partial.length === 0 && wanted <= Math.min(rest.length, this.messageBytesMax) && rest[0] === 0) {
-        // Most messages of a stream arrive whole and need no buffering. The copy lets the receiver own the bytes.
-        this.complete.push(new Uint8Array(rest.subarray(prefixBytes, wanted)));
-        rest = rest.subarray(wanted);
-        continue;
-      }
-      const piece = rest.subarray(0, wanted - partial.length);
-      rest = rest.subarray(piece.length);
-      partial.push(piece, wanted);
-      if (partial.length < prefixBytes) break;
-      const length = u32At(partial.bytes, 1);
-      if (partial.bytes[0] !== 0)
-        return {
-          code: grpcCodes.unimplemented,
-          message: "the message is compressed, which this server does not support",
-        };
-      if (length > this.messageBytesMax) {
-        const message = `grpc: received message larger than max (${length} vs. ${this.messageBytesMax})`;
-        return { code: grpcCodes.resourceExhausted, message };
-      }
-      if (partial.length === prefixBytes + length) this.complete.push(partial.take().subarray(prefixBytes));
-    }
-    if (this.budget.bytesLeft >= 0 || partial.length === 0) return null;
+  /** Whether the first message is complete. */
+  get hasMessage(): boolean {
+    return this.input.length >= this.firstBytes;
+  }
+
+  /** Whether bytes follow the first message. */
+  get hasMore(): boolean {
+    return this.input.length > this.firstBytes;
+  }
+
+  /** The status that must end the call because of its first message, if any. */
+  get problem(): GrpcStatus | null {
+    if (this.input.length < prefixBytes) return null;
+    if (this.input.bytes[0] !== 0)
+      return {
+        code: grpcCodes.unimplemented,
+        message: "the message is compressed, which this server does not support",
+      };
+    const length = this.firstBytes - prefixBytes;
+    if (length <= this.messageBytesMax) return null;
+    const message = `grpc: received message larger than max (${length} vs. ${this.messageBytesMax})`;
+    return { code: grpcCodes.resourceExhausted, message };
+  }
+
+  /** The status that must end the call because its waiting bytes exceed the budget, if any. */
+  get overload(): GrpcStatus | null {
+    if (this.budget.bytesLeft >= 0 || this.input.length === 0) return null;
     return { code: grpcCodes.resourceExhausted, message: "too many requests are being received at once" };
   }
 
-  /** The next complete message, or null. */
-  next(): Uint8Array | null {
-    const message = this.complete.shift() ?? null;
-    if (message !== null) this.hold(-prefixBytes - message.length);
-    return message;
+  /** Adds the payload of a frame. */
+  push(part: Uint8Array): void {
+    const { input, firstBytes } = this;
+    this.budget.bytesLeft -= part.length;
+    input.push(part, input.length + part.length <= firstBytes ? firstBytes : undefined);
+  }
+
+  /** Removes the first message, which must be complete. The caller owns it. */
+  take(): Uint8Array {
+    const { firstBytes } = this;
+    this.budget.bytesLeft += firstBytes;
+    const view = this.input.take(firstBytes).subarray(prefixBytes);
+    // A small message must not keep a large buffer alive.
+    return view.length * 2 < view.buffer.byteLength ? new Uint8Array(view) : view;
   }
 
   /** Discards everything and returns its memory to the budget. */
   release(): void {
-    this.hold(-this.heldBytes);
-    this.partial.skip();
-    if (this.complete.length > 0) this.complete.clear();
+    this.budget.bytesLeft += this.input.length;
+    this.input.skip();
   }
 
-  private hold(bytes: number): void {
-    this.heldBytes += bytes;
-    this.budget.bytesLeft -= bytes;
+  /** The size of the first message with its prefix, or of the prefix while that is incomplete. */
+  private get firstBytes(): number {
+    return this.input.length < prefixBytes ? prefixBytes : prefixBytes + u32At(this.input.bytes, 1);
   }
 }

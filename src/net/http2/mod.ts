@@ -12,6 +12,7 @@ export {
   GrpcHandler,
   type GrpcMethod,
   type GrpcReceiver,
+  type StreamGrpcCall,
   type UnaryGrpcCall,
   type WriteMessage,
 } from "./grpc.ts";

@@ -21,6 +21,7 @@ export class JsonStream implements Sink<Message> {
   private controller: ReadableStreamDefaultController<Uint8Array> | null = null;
   private receiver: StreamReceiver<Message> | null = null;
   private wake: (() => void) | null = null;
+  private pauses = 0;
 
   constructor(private readonly rpc: StreamRpc) {
     this.body = new ReadableStream<Uint8Array>(
@@ -43,7 +44,7 @@ export class JsonStream implements Sink<Message> {
     return backlogBytesMax - (this.controller?.desiredSize ?? backlogBytesMax);
   }
 
-  /** Opens the call and passes it the requests, pausing while the client has a backlog of responses. */
+  /** Opens the call and passes it the requests, waiting while it is paused or the client has a backlog. */
   async run(
     call: Parameters<StreamRpc["open"]>[0],
     first: Message | null,
@@ -52,14 +53,23 @@ export class JsonStream implements Sink<Message> {
     try {
       const receiver = (this.receiver = this.rpc.open(call, this));
       for (let message = first; message !== null; message = (await rest.next()).value ?? null) {
-        while (this.unreadBytes > backlogBytesMax) await new Promise<void>((resolve) => (this.wake = resolve));
+        while (this.isBlocked) await this.change();
         if (this.controller === null) return;
         receiver.message(message);
       }
+      while (this.isBlocked) await this.change();
       if (this.controller !== null) receiver.ended();
     } finally {
       await rest.return(); // releases its share of the budget
     }
+  }
+
+  pause(): void {
+    this.pauses++;
+  }
+
+  resume(): void {
+    if (--this.pauses === 0) this.wake?.();
   }
 
   /** Starts the response with status 200, unless it has started. */
@@ -97,6 +107,14 @@ export class JsonStream implements Sink<Message> {
     this.receiver = null;
     receiver?.cancelled();
     this.wake?.();
+  }
+
+  private get isBlocked(): boolean {
+    return this.controller !== null && (this.pauses > 0 || this.unreadBytes > backlogBytesMax);
+  }
+
+  private change(): Promise<void> {
+    return new Promise((resolve) => (this.wake = resolve));
   }
 
   private write(line: unknown): void {

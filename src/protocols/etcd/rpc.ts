@@ -9,6 +9,7 @@ import {
   type GrpcMethod,
   type GrpcStatus,
   type MessageSource,
+  type StreamGrpcCall,
   type UnaryGrpcCall,
 } from "../../net/http2/mod.ts";
 import type { EtcdContext } from "./context.ts";
@@ -58,6 +59,13 @@ export interface Sink<S> {
   end(status?: GrpcStatus): void;
   /** The output that the client has not read yet. Bytes. */
   readonly unreadBytes: number;
+  /**
+   * Holds back `message` and `ended`, but not `cancelled`, until each `pause` was followed by one `resume`. The input
+   * that waits counts against the receiving budget, and flow control stops the client. May be called inside `open`.
+   */
+  pause(): void;
+  /** Delivery continues asynchronously. */
+  resume(): void;
 }
 
 /** Sends a message that `write` encodes, which is faster than building an object where messages share bytes. */
@@ -200,7 +208,7 @@ function endWith(call: Pick<GrpcCall, "end">, { user }: EtcdContext, error: unkn
 
 function openStream(
   rpc: StreamRpc,
-  call: GrpcCall,
+  call: StreamGrpcCall,
   context: EtcdContext,
 ): ReturnType<Extract<GrpcMethod, { kind: "stream" }>["open"]> {
   const receiver = rpc.open(
@@ -209,6 +217,8 @@ function openStream(
       send: (answer) => call.send((writer) => writeMessage(writer, rpc.response, answer)),
       sendEncoded: (write) => call.send(write),
       end: (status) => call.end(status),
+      pause: () => call.pause(),
+      resume: () => call.resume(),
       get unreadBytes() {
         return call.unreadBytes;
       },
@@ -247,6 +257,8 @@ export function openObserved(
       end(status?.code ?? grpcCodes.ok);
       sink.end(status);
     },
+    pause: () => sink.pause(),
+    resume: () => sink.resume(),
     get unreadBytes() {
       return sink.unreadBytes;
     },
