@@ -172,8 +172,16 @@ export function payloadProblem(payload: Uint8Array): string | null {
   }
 }
 
+/** The commands that enclose a command. Each kind may occur once, which bounds the depth of every walk over commands. */
+interface Enclosing {
+  readonly hasRequestId: boolean;
+  readonly hasUser: boolean;
+}
+
+const topLevel: Enclosing = { hasRequestId: false, hasUser: false };
+
 /** Throws {@link CorruptError} if the command's body is malformed. */
-function checkBody(cursor: CommandCursor): void {
+function checkBody(cursor: CommandCursor, enclosing = topLevel): void {
   switch (cursor.kind) {
     case "put":
     case "delete":
@@ -188,12 +196,13 @@ function checkBody(cursor: CommandCursor): void {
     case "txn":
       decodeTxn(cursor.body());
       return;
-    case "once":
-      for (const nested = new CommandCursor(decodeOnce(cursor.body()).commands); nested.next();) {
-        if (nested.kind === "once") throw new CorruptError("a request with an id inside of another");
-        checkBody(nested);
-      }
+    case "once": {
+      if (enclosing.hasRequestId) throw new CorruptError("a request with an id inside of another");
+      const inside = { ...enclosing, hasRequestId: true };
+      for (const nested = new CommandCursor(decodeOnce(cursor.body()).commands); nested.next();)
+        checkBody(nested, inside);
       return;
+    }
     case "lease":
       decodeLease(cursor.body());
       return;
@@ -211,9 +220,9 @@ function checkBody(cursor: CommandCursor): void {
       return;
     case "as":
     case "within": {
+      if (enclosing.hasUser) throw new CorruptError("a user that acts as another");
       const { command } = cursor.kind === "as" ? decodeAs(cursor.body()) : decodeWithin(cursor.body());
-      if (command.kind === "as" || command.kind === "within") throw new CorruptError("a user that acts as another");
-      checkBody(command);
+      checkBody(command, { ...enclosing, hasUser: true });
       return;
     }
     case "query":
