@@ -15,6 +15,7 @@ import { done, readKey, runTogether, written, compactedRevision, newestRevision 
 import { callOf, type EtcdContext, headerOf } from "./context.ts";
 import { etcdError } from "./errors.ts";
 import { fastPut, fastRange } from "./fast_calls.ts";
+import { ensurePermitted, permissionsOfPut } from "./key_permissions.ts";
 import { checkPut, keyValueOf, leaseOf, rangeOf } from "./key_values.ts";
 import {
   CompactionRequest,
@@ -36,15 +37,15 @@ import { streamRange } from "./streamed_range.ts";
 import { runTxn } from "./txn.ts";
 import { reportsLeaderChange } from "./leader_change.ts";
 import { keyValuesIn, resolveLeaseIds } from "./lease_ids.ts";
-import { checkRequestSize, checkQuota } from "./request_size.ts";
+import { checkRequestSize, exceedsQuota, rejectOverQuota } from "./request_size.ts";
 import { ensureRoot } from "./permission.ts";
 
 export function kvService(): readonly Rpc[] {
   const range = unary(["/etcdserverpb.KV/Range", "/v3/kv/range"], RangeRequest, RangeResponse, answerRange);
   const put = unary(["/etcdserverpb.KV/Put", "/v3/kv/put"], PutRequest, PutResponse, async (request, { context }) => {
     checkRequestSize(context.settings, request);
-    checkQuota(context, request);
-    const { revision, previous } = await putKey(context.store, request);
+    if (exceedsQuota(context, request)) return rejectOverQuota(context, request);
+    const { revision, previous } = await putKey(context, request);
     await resolveLeaseIds(context, [previous]);
     return { header: headerOf(context, revision), prev_kv: request.prev_kv ? previous : null };
   });
@@ -99,9 +100,10 @@ interface PutOutcome {
   readonly previous: KeyValue | null;
 }
 
-async function putKey(store: StoreAccess, request: PutRequest): Promise<PutOutcome> {
+async function putKey(context: EtcdContext, request: PutRequest): Promise<PutOutcome> {
   checkPut(request);
-  if (request.ignore_value || request.ignore_lease) return putOver(store, request);
+  if (request.ignore_value || request.ignore_lease) return putOver(context, request);
+  const { store } = context;
   const { key, value } = request;
   const put = { key, value, lease: leaseOf(request.lease), ifRevision: null };
   if (!request.prev_kv)
@@ -119,11 +121,13 @@ async function putKey(store: StoreAccess, request: PutRequest): Promise<PutOutco
 }
 
 /** A put that keeps the key's value or lease. It is conditional on the key being unchanged since it was read. */
-async function putOver(store: StoreAccess, request: PutRequest): Promise<PutOutcome> {
+async function putOver(context: EtcdContext, request: PutRequest): Promise<PutOutcome> {
+  const { store } = context;
   const { key, ignore_value, ignore_lease } = request;
   const leaseWanted = leaseOf(request.lease);
   for (;;) {
     const { state } = await readKey(store, key);
+    await ensurePermitted(context, permissionsOfPut(request));
     if (state === null) throw etcdError("keyNotFound");
     const value = ignore_value ? state.value : request.value;
     const lease = ignore_lease ? state.lease : leaseWanted;

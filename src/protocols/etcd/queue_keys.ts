@@ -6,6 +6,7 @@ import { grpcCodes } from "../../net/http2/mod.ts";
 import { ByteReader } from "../../lib/byte_reader.ts";
 import { ProaError } from "../../lib/errors.ts";
 import { prefixEnd, successor } from "../../lib/key_order.ts";
+import type { KeyPermission } from "../../service/keys/authorize_keys.ts";
 import {
   type ChangesAnswer,
   readChangesAnswer,
@@ -21,6 +22,7 @@ import type { KeyRange } from "../../wire/mod.ts";
 import { done, written } from "./commands.ts";
 import type { EtcdContext } from "./context.ts";
 import { EtcdError, statusOfError } from "./errors.ts";
+import { ensurePermitted } from "./key_permissions.ts";
 import { leaseOf, noBytes } from "./key_values.ts";
 import { grant } from "./lease_service.ts";
 import type { KeyValue } from "./proto/kv_messages.ts";
@@ -108,8 +110,9 @@ export async function enqueue(
   wanted: { readonly lease: Id; readonly value: Uint8Array },
 ): Promise<Place> {
   const { store } = context;
+  await ensurePermitted(context, permissionsToContend(name, wanted.lease));
   const lease = wanted.lease === 0 ? (await grant(context, { TTL: ttl, ID: 0 })).ID : wanted.lease;
-  const key = Buffer.concat([queueOf(name).start, Buffer.from(lease.toString(16))]);
+  const key = keyIn(name, lease.toString(16));
   const then = written((writer) =>
     writePut(writer, { key, value: wanted.value, lease: leaseOf(lease), ifRevision: null }),
   );
@@ -131,6 +134,16 @@ export async function enqueue(
     valueBefore: before?.value ?? null,
     storeRevision,
   };
+}
+
+/** A contender reads the whole queue and writes its own key. The key for a new lease can end in any hexadecimal ID. */
+function permissionsToContend(name: Uint8Array, lease: Id): readonly KeyPermission[] {
+  return [
+    { kind: "range", access: "read", range: queueOf(name) },
+    lease === 0
+      ? { kind: "range", access: "write", range: { start: keyIn(name, "1"), end: keyIn(name, "g") } }
+      : { kind: "key", access: "write", key: keyIn(name, lease.toString(16)) },
+  ];
 }
 
 /**
@@ -179,6 +192,10 @@ export async function contenders(
 
 /** The keys of all contenders for `name`. */
 export function queueOf(name: Uint8Array): KeyRange {
-  const start = Buffer.concat([name, Buffer.from("/")]);
+  const start = keyIn(name, "");
   return { start, end: prefixEnd(start) };
+}
+
+function keyIn(name: Uint8Array, suffix: string): Uint8Array {
+  return Buffer.concat([name, Buffer.from(`/${suffix}`)]);
 }

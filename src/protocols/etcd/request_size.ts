@@ -2,6 +2,7 @@
 import { commandCeilings } from "../../wire/mod.ts";
 import { etcdError } from "./errors.ts";
 import type { EtcdContext } from "./context.ts";
+import { ensurePermitted, permissionsOfPut, permissionsOfTxn } from "./key_permissions.ts";
 import { type PutRequest, TxnRequest } from "./proto/kv_messages.ts";
 import type { Fields, MessageType } from "./proto/schema.ts";
 import type { EtcdSettings } from "./settings.ts";
@@ -35,8 +36,14 @@ export function fitsQuota({ settings: { quotaBytes }, service: { node, group } }
   return quotaBytes === 0 || bytes === 0 || !node.hosts(group) || node.view(group).bytes + bytes <= quotaBytes;
 }
 
-export function checkQuota(context: EtcdContext, request: PutRequest | TxnRequest): void {
-  if (context.settings.quotaBytes > 0 && !fitsQuota(context, bytesPutBy(request))) throw etcdError("noSpace");
+export function exceedsQuota(context: EtcdContext, request: PutRequest | TxnRequest): boolean {
+  return context.settings.quotaBytes > 0 && !fitsQuota(context, bytesPutBy(request));
+}
+
+/** The quota error reveals the size of the store, so a client without permission gets a denial instead. */
+export async function rejectOverQuota(context: EtcdContext, request: PutRequest | TxnRequest): Promise<never> {
+  await ensurePermitted(context, "key" in request ? permissionsOfPut(request) : permissionsOfTxn(request));
+  throw etcdError("noSpace");
 }
 
 /** The quota check uses the larger of a transaction's two branches. */

@@ -18,6 +18,7 @@ import { done, newestRevision } from "./commands.ts";
 import { runSwap, swapOf, type TxnAnswer } from "./compare_and_swap.ts";
 import type { EtcdContext } from "./context.ts";
 import { etcdError } from "./errors.ts";
+import { ensurePermitted, permissionsOfTxn } from "./key_permissions.ts";
 import { keyValueOf, noBytes, rangeOf, textOf } from "./key_values.ts";
 import type { Compare, KeyValue, RequestOp, ResponseOp, TxnRequest } from "./proto/kv_messages.ts";
 import { RangeReader, readRange, ResponseBudget } from "./ranges.ts";
@@ -25,7 +26,7 @@ import type { Append, StoreAccess } from "./store_access.ts";
 import { checkTxn } from "./txn_checks.ts";
 import { comparisonOf, conditionFor, holds, type SeenKey, type SeenState } from "./txn_compare.ts";
 import { TxnPlan } from "./txn_plan.ts";
-import { checkRequestSize, checkQuota } from "./request_size.ts";
+import { checkRequestSize, exceedsQuota, rejectOverQuota } from "./request_size.ts";
 
 /** The service layer limits the queries of one request. */
 const getsPerRequest = 512;
@@ -34,13 +35,12 @@ export async function runTxn(context: EtcdContext, request: TxnRequest): Promise
   const swap = swapOf(request);
   if (swap !== null) {
     checkRequestSize(context.settings, request);
-    checkQuota(context, swap.put);
-    return runSwap(context.store, swap);
+    return exceedsQuota(context, request) ? rejectOverQuota(context, request) : runSwap(context.store, swap);
   }
   checkTxn(request, context.settings.txnOperationsMax);
   if (!operationsOf(request).every(({ request_range: range }) => range !== null))
     checkRequestSize(context.settings, request);
-  checkQuota(context, request);
+  if (exceedsQuota(context, request)) return rejectOverQuota(context, request);
   const { store } = context;
   const direct = directly(request, storeLimitOf(context));
   if (direct === null) return decideAndRun(context, request);
@@ -107,11 +107,15 @@ function isPlain({ request_range: range, request_put: put, request_txn: nested }
   return nested === null && (range?.revision ?? 0) === 0 && put?.ignore_value !== true && put?.ignore_lease !== true;
 }
 
+/** Only the chosen operations reach the pipeline, so the whole transaction is authorized here. */
 async function decideAndRun(context: EtcdContext, request: TxnRequest): Promise<TxnAnswer> {
   const { store } = context;
+  const needed = permissionsOfTxn(request);
+  await ensurePermitted(context, needed);
   let seesPrevious = false;
   for (;;) {
     const seen = await look(store, request, seesPrevious);
+    await ensurePermitted(context, needed); // the read may have brought a newer policy
     const operations: RequestOp[] = [];
     const decision = decide(request, seen, operations);
     if (operations.every(({ request_range: range }) => range !== null))

@@ -27,8 +27,9 @@ function checkOperations({ compare, success, failure }: TxnRequest, max: number)
     if (request_range !== null) checkRange(request_range);
     else if (request_put !== null) checkPut(request_put);
     else if (request_delete_range !== null) rangeOf(request_delete_range.key, request_delete_range.range_end);
-    else if (request_txn !== null) total += checkOperations(request_txn, max - count);
-    else throw etcdError("keyNotFound");
+    else if (request_txn === null) throw etcdError("keyNotFound");
+    // A malformed operation can hold a transaction in addition to another request.
+    if (request_txn !== null) total += checkOperations(request_txn, max - count);
   }
   return total;
 }

@@ -1,0 +1,25 @@
+/** Checks permissions on keys ahead of the commands and queries that need them. */
+import type { Lack } from "../../auth/permits.ts";
+import { Rights } from "../../auth/rights.ts";
+import { forbidden } from "../access/access_errors.ts";
+import { type Call, ensureAllowed } from "../call.ts";
+
+/** A permission on a key or a range. */
+export type KeyPermission = Exclude<Lack, { kind: "root" }>;
+
+/** Rejects with UNAUTHORIZED or FORBIDDEN, and audits the denial, unless the caller has all of `needed`. */
+export function authorizeKeys(call: Call, needed: readonly KeyPermission[]): Promise<void> {
+  const { access, space } = call.context;
+  return ensureAllowed(call, (caller) => {
+    const rights = access.rightsOf(caller, space);
+    if (!(rights instanceof Rights)) return rights;
+    const lack = needed.find((permission) => !has(rights, permission));
+    return lack === undefined ? null : forbidden(caller.user ?? "", lack, { rules: access.rules, rights, space });
+  });
+}
+
+function has(rights: Rights, permission: KeyPermission): boolean {
+  const isRead = permission.access === "read";
+  if (permission.kind === "key") return isRead ? rights.mayReadKey(permission.key) : rights.mayWriteKey(permission.key);
+  return isRead ? rights.mayRead(permission.range) : rights.mayWrite(permission.range);
+}
