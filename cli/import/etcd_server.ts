@@ -15,6 +15,7 @@ import {
   writeMessage,
 } from "../../src/protocols/etcd/mod.ts";
 import { GrpcClient, type GrpcClientOptions, grpcCodes, GrpcError } from "../../src/net/http2/mod.ts";
+import { trusting, withSystemTrust } from "../../src/net/tls/trust.ts";
 import { ByteWriter } from "../../src/lib/byte_writer.ts";
 import { ProaError } from "../../src/lib/errors.ts";
 import { prefixEnd, successor } from "../../src/lib/key_order.ts";
@@ -186,12 +187,12 @@ function placeOf(address: string): Place {
 }
 
 function tlsOptions(): NonNullable<GrpcClientOptions["tls"]> {
-  const file = (name: string): Buffer | undefined => {
+  const file = (name: string): string | undefined => {
     const path = process.env[name];
-    return path === undefined || path === "" ? undefined : readFileSync(path);
+    return path === undefined || path === "" ? undefined : readFileSync(path, "utf8");
   };
   const [ca, cert, key] = [file("ETCDCTL_CACERT"), file("ETCDCTL_CERT"), file("ETCDCTL_KEY")];
-  return { ...(ca && { ca }), ...(cert && { cert }), ...(key && { key }) };
+  return withSystemTrust({ ...(ca !== undefined && trusting(ca)), ...(cert && { cert }), ...(key && { key }) });
 }
 
 /** A token for `ETCDCTL_USER`, which is `name:password`; null without it. */

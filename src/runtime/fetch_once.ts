@@ -5,6 +5,7 @@
  */
 import type { IncomingMessage } from "node:http";
 import { onNode } from "./on_node.ts";
+import { connectionOptions } from "./secure_context.ts";
 import type { ClientMaterial } from "../net/tls/credentials.ts";
 
 export interface SingleRequest {
@@ -38,7 +39,8 @@ async function fetchByNode(
   const target = tls === null ? url : withTls(url);
   const { Readable } = await import("node:stream");
   const answer = await new Promise<IncomingMessage>((resolve, reject) => {
-    const sending = request(target, { method, headers, signal, agent: false, ...tls }, resolve);
+    const secure = tls === null ? {} : connectionOptions(tls);
+    const sending = request(target, { ...secure, method, headers, signal, agent: false }, resolve);
     sending.on("error", reject);
     sending.end(body);
   });

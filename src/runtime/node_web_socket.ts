@@ -2,8 +2,8 @@
  * The client WebSocket on Node.js, based on the `ws` package. Node.js 20 has no WebSocket, and that of later versions
  * rejects the ports that browsers block. The package is loaded on the first connection.
  */
+import type { ConnectionOptions } from "node:tls";
 import type { WebSocket } from "ws";
-import type { ClientMaterial } from "../net/tls/credentials.ts";
 
 type Handler<E> = ((event: E) => void) | null;
 
@@ -15,7 +15,7 @@ export class NodeWebSocket {
   private socket: WebSocket | null = null;
   private closed = false;
 
-  constructor(url: string, options: ClientMaterial & { readonly headers?: Readonly<Record<string, string>> } = {}) {
+  constructor(url: string, options: ConnectionOptions & { readonly headers?: Readonly<Record<string, string>> } = {}) {
     void this.open(url, options);
   }
 

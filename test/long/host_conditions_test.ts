@@ -79,8 +79,8 @@ hostsTest("certificates of other tools work, or the problem is named", ["openssl
   await issue("mid", `-CA top.crt -CAkey top.key ${isCa}`);
   await a.ok("proa cert node a --ca mid.crt --ca-key mid.key --dir mid");
   await a.start("proa node start --cert mid/a.crt");
-  await a.logs("no root certificate");
-  await a.fails("proa get greeting --cert mid/a.crt -e 127.0.0.1:5001 --timeout 5s", 8, "no root certificate");
+  await a.ok("proa wait ready --cert mid/a.crt --timeout 20s");
+  expect(await a.ok("proa get greeting --cert mid/a.crt")).toBe("hello");
   await a.ok("cat top.crt >> mid/ca.crt");
   a.signal("SIGHUP");
   await a.logs("certificates reloaded");

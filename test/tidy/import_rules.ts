@@ -77,6 +77,11 @@ const exceptions: readonly { readonly from: RegExp; readonly to: RegExp; readonl
     to: /^src\/runtime\/fetch_once\.ts$/,
     because: "Deno's fetch sends a request twice",
   },
+  {
+    from: /^src\/net\/tls\//,
+    to: /^src\/runtime\/(system_trust|on_node)\.ts$/,
+    because: "the runtimes differ in the CAs that they trust",
+  },
   { from: /^src\/replica\//, to: /^src\/wire\/membership_codec\.ts$/, because: "configurations are log entries" },
   {
     from: /^src\/(node|replica)\//,

@@ -29,17 +29,6 @@ export function checkMaterial(material: ClientMaterial, paths: TlsPaths, usages:
   if (authorities.length > 0) refuse(issuerProblem(own, { between, authorities }, paths));
 }
 
-/** Detects a CA file without a root. OpenSSL and BoringSSL accept only chains that end in a self-signed certificate. */
-export function missingRoot(ca: string, path: string): ProaError | null {
-  const authorities = splitPem(ca).map((pem) => parseCertificate(pem, path));
-  const last = authorities.at(-1);
-  if (last === undefined || authorities.some(({ subject, issuer }) => subject === issuer)) return null;
-  const { name, issuer } = factsOf(last);
-  return tlsError(`${path} contains the intermediate CA ${name}, but no root certificate`, {
-    hint: `append the certificate of its issuer ${issuer}, and the rest of the chain up to the root`,
-  });
-}
-
 function refuse(problem: ProaError | null): void {
   if (problem !== null) throw problem;
 }
@@ -81,7 +70,7 @@ function issuerProblem(
   let current = certificate;
   for (;;) {
     const isSigner = (candidate: X509Certificate): boolean => hasSigned(candidate, current);
-    if (known.authorities.some(isSigner)) return null;
+    if (known.authorities.some((authority) => isSigner(authority) || authority.raw.equals(current.raw))) return null;
     const next = known.between.find((candidate) => isSigner(candidate) && !passed.has(candidate));
     if (next === undefined) break;
     passed.add(next);

@@ -4,10 +4,13 @@
 import type { ProaError } from "../../lib/errors.ts";
 import type { ClientMaterial, TlsPaths } from "./credentials.ts";
 import { completePaths, readMaterial, stateOfFiles } from "./files.ts";
+import { withSystemTrust } from "./trust.ts";
 
 export class ClientFiles {
   private readonly paths: TlsPaths;
   private seen = "";
+  /** The contents of the files. */
+  private own: ClientMaterial = {};
   private material: ClientMaterial = {};
 
   constructor(paths: TlsPaths) {
@@ -19,7 +22,8 @@ export class ClientFiles {
     const state = stateOfFiles(this.paths);
     if (state === this.seen) return this.material;
     try {
-      this.material = readMaterial(this.paths);
+      this.own = readMaterial(this.paths);
+      this.material = withSystemTrust(this.own);
       this.seen = state;
     } catch (error) {
       if (this.seen === "") throw error; // otherwise a rotation is in progress, so keep the old files
@@ -29,6 +33,7 @@ export class ClientFiles {
 
   async explain(endpoint: string, timeoutMs: number): Promise<ProaError | null> {
     const { explainFailure } = await import("./explain.ts");
-    return explainFailure(endpoint, { material: this.materialFor(), paths: this.paths }, timeoutMs);
+    this.materialFor();
+    return explainFailure(endpoint, { material: this.own, paths: this.paths }, timeoutMs);
   }
 }

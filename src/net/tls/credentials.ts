@@ -4,6 +4,8 @@
 export interface TlsMaterial {
   /** The CAs that may sign the peer's certificate. */
   readonly ca: string;
+  /** Whether a chain may end at a certificate in `ca` that is not self-signed. */
+  readonly allowPartialTrustChain?: boolean;
   /** This end's certificate, followed by any intermediate certificates. */
   readonly cert: string;
   readonly key: string;

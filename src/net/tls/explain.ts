@@ -2,12 +2,13 @@
 import type { X509Certificate } from "node:crypto";
 import { checkServerIdentity, connect, type TLSSocket } from "node:tls";
 import { ProaError } from "../../lib/errors.ts";
-import { checkMaterial, hasSigned, missingRoot } from "./checks.ts";
+import { checkMaterial, hasSigned } from "./checks.ts";
 import type { ClientMaterial, TlsPaths } from "./credentials.ts";
 import { readMaterial } from "./files.ts";
 import { factsOf, parseCertificate } from "./inspect.ts";
 import { instantText } from "./instant.ts";
 import { splitPem, tlsError } from "./pem.ts";
+import { withSystemTrust } from "./trust.ts";
 
 /** Returns the cause as a TLS_FAILED error, or null if no problem was found within `timeoutMs`. */
 export async function explainFailure(
@@ -21,7 +22,7 @@ export async function explainFailure(
     if (error instanceof ProaError) return error;
     throw error;
   }
-  const shown = await shownBy(endpoint, material, timeoutMs);
+  const shown = await shownBy(endpoint, withSystemTrust(material), timeoutMs);
   if (shown === "plain") return speaksPlain(endpoint);
   return shown === null ? null : problemOf(shown, { endpoint, ca: material.ca ?? null, path: paths.ca });
 }
@@ -128,8 +129,6 @@ function problemOf(
       "specify this cluster's CA with --ca",
     );
   }
-  const withoutRoot = isTrusted ? null : missingRoot(ca ?? "", path ?? "--ca");
-  if (withoutRoot !== null) return withoutRoot;
   if (identityError !== undefined) {
     const names = alternativeNames.map((alternative) => alternative.replace(/^(?:DNS|IP):/, "")).join(", ");
     return refuse(

@@ -6,6 +6,7 @@ import { existsSync, statSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
 import type { ClientMaterial, TlsPaths } from "./credentials.ts";
 import { readPemFile, tlsError } from "./pem.ts";
+import { trusting } from "./trust.ts";
 
 /** Common names of CA files, including the name that `proa cert ca` and Kubernetes secrets use. */
 const authorityNames = ["ca.crt", "ca.pem"];
@@ -30,7 +31,7 @@ export function readMaterial({ ca, cert, key }: TlsPaths): ClientMaterial {
       hint: "specify the certificate with --cert",
     });
   return {
-    ...(ca === null ? {} : { ca: certificatesIn(ca, "--ca") }),
+    ...(ca === null ? {} : trusting(certificatesIn(ca, "--ca"))),
     ...(cert === null ? {} : { cert: certificatesIn(cert, "--cert"), key: keyIn(key ?? cert, cert) }),
   };
 }

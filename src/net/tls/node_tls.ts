@@ -4,7 +4,6 @@
  */
 import type { Listen } from "../http/stream.ts";
 import type { Logger } from "../../lib/logger.ts";
-import { missingRoot } from "./checks.ts";
 import type { ClientMaterial, TlsMaterial, TlsPaths } from "./credentials.ts";
 import { completePaths } from "./files.ts";
 import { factsOf, parseCertificate } from "./inspect.ts";
@@ -50,9 +49,6 @@ export class NodeTls {
       need: (material) => wholeMaterial(material, hasPeers() || settings.clientCertificates === "required"),
       logger,
     });
-    const problem = paths.ca === null ? null : missingRoot(this.credentials.current().ca, paths.ca);
-    if (problem !== null)
-      logger.log("warn", "incomplete CA file", { reason: problem.message, hint: problem.hint ?? "" });
   }
 
   /**
@@ -87,12 +83,13 @@ export class NodeTls {
   }
 }
 
-function wholeMaterial({ ca, cert, key }: ClientMaterial, needsCa: boolean): TlsMaterial {
+function wholeMaterial(material: ClientMaterial, needsCa: boolean): TlsMaterial {
+  const { ca, cert, key } = material;
   if (cert === undefined || key === undefined)
     throw tlsError("TLS requires a certificate", {
       hint: "issue one with proa cert node, and pass it with --cert",
     });
-  if (ca !== undefined) return { ca, cert, key };
+  if (ca !== undefined) return { ...material, ca, cert, key };
   // An empty list would select the system trust store. The node's own certificate has signed nothing.
   if (!needsCa) return { ca: splitPem(cert)[0] ?? cert, cert, key };
   throw tlsError("TLS requires the cluster's CA certificate", {

@@ -8,8 +8,11 @@ import { PlainClient, type ClientConnection } from "../http/client_connection.ts
 import { reportInternalError } from "../http/failure_boundary.ts";
 import type { Logger } from "../../lib/logger.ts";
 import { errorCode } from "../../lib/system_errors.ts";
+import { onNode } from "../../runtime/on_node.ts";
 import { clientOf } from "./client_certificate.ts";
 import type { TlsCredentials, TlsMaterial } from "./credentials.ts";
+import { parseCertificate, usagesIn } from "./inspect.ts";
+import { splitPem } from "./pem.ts";
 import { restricted, type TlsRestrictions } from "./restrictions.ts";
 
 export interface TlsServerOptions {
@@ -93,6 +96,7 @@ export class TlsServerSide {
     const { protocols } = this.options;
     const server = createServer({
       ...material,
+      ...(onNode && material.allowPartialTrustChain === true && { ca: splitPem(material.ca).map(asAnchor) }),
       minVersion: "TLSv1.2",
       ...this.options.restrictions?.handshake,
       requestCert: true,
@@ -108,6 +112,22 @@ export class TlsServerSide {
     });
     return server;
   }
+}
+
+/** OpenSSL's trust settings in DER: a list of trusted usages that holds only `clientAuth`. */
+const trustedForClients = Buffer.from("300c300a06082b06010505070302", "hex");
+
+/**
+ * The servers of Node.js ignore `allowPartialTrustChain`. OpenSSL also ends a chain at a certificate that has trust
+ * settings, as `openssl x509 -addtrust` writes them. The settings would override the usages of the CA.
+ */
+function asAnchor(pem: string): string {
+  const { raw } = parseCertificate(pem, "the CA file");
+  if (usagesIn(raw)?.includes("client") === false) return pem;
+  const lines = Buffer.concat([raw, trustedForClients])
+    .toString("base64")
+    .replace(/.{1,64}/g, "$&\n");
+  return `-----BEGIN TRUSTED CERTIFICATE-----\n${lines}-----END TRUSTED CERTIFICATE-----\n`;
 }
 
 function guarded(socket: Socket, run: () => void): void {
