@@ -5,7 +5,7 @@ import { seededRandom } from "../lib/random.ts";
 import { formatHostPort, type HostPort } from "../local/server_list.ts";
 import type { PeerTls } from "../net/tls/peer_tls.ts";
 import { Node, type NodeConfig, type NodePorts } from "../node/mod.ts";
-import { newMembership, noMembership } from "../raft/mod.ts";
+import { type Message, newMembership, noMembership } from "../raft/mod.ts";
 import { systemClock, timeOfDay } from "../runtime/system_clock.ts";
 import type { Identity } from "../storage/mod.ts";
 import {
@@ -70,6 +70,7 @@ export function newTransport(
     readonly listen: () => HostPort;
     readonly key: ClusterKey | null;
     readonly tls: PeerTls | null;
+    readonly admitsFormerPeer: (message: Message) => boolean;
   },
   { runtime, logger }: Surroundings,
 ): TcpTransport | UdpTransport {

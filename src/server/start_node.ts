@@ -8,16 +8,17 @@ import { listenAt, reachedHere } from "../local/listen_address.ts";
 import { removeNodeFile, writeNodeFile } from "../local/node_file.ts";
 import { formatHostPort, type HostPort } from "../local/server_list.ts";
 import type { Node } from "../node/mod.ts";
-import type { Server } from "../raft/mod.ts";
+import type { Message, Server } from "../raft/mod.ts";
 import { openDataDirectory, GroupCommitStorage } from "../storage/mod.ts";
 import { isLoopback, readClusterKey, type Transport } from "../transport/mod.ts";
-import { selfOf, parseAddress, addressesOf } from "./addresses.ts";
+import { selfOf, addressesOf } from "./addresses.ts";
 import { openClientPorts } from "./client_ports.ts";
-import { PeerDiscovery } from "./peer_discovery.ts";
+import { askStoreNode, PeerDiscovery } from "./peer_discovery.ts";
 import { checkClusters } from "./cluster_check.ts";
 import type { Breakable } from "./fault_injection.ts";
 import { newNode, newTransport, clusterIdOf } from "./new_node.ts";
 import { reportUnreachablePeers, waitForName } from "./reachability.ts";
+import { admitsFormerPeer } from "./removed_peers.ts";
 import type { Membership, SecureNode } from "./secure_node.ts";
 import type { NodeSettings, Surroundings } from "./settings.ts";
 import { refuseNowhere, refuseOtherMembers, warnOfOpenDoor } from "./start_checks.ts";
@@ -53,8 +54,12 @@ export async function startNode(settings: NodeSettings, around: Surroundings): P
   let peers = (): readonly Server[] => []; // known once the log is loaded
   const policy = around.certificatePolicy?.(() => node);
   const secure = await secureBy(settings, logger, { hasPeers: () => peers().length > 0, policy });
-  const peerTls = secure?.peers ?? null;
-  const transport = newTransport(settings, { clusterId: identity.clusterId, listen, key, tls: peerTls }, around);
+  const peerOptions = {
+    ...{ clusterId: identity.clusterId, listen, key, tls: secure?.peers ?? null },
+    admitsFormerPeer: (message: Message): boolean =>
+      admitsFormerPeer(message, (group) => (node.hosts(group) ? node.inspect(group) : null)),
+  };
+  const transport = newTransport(settings, peerOptions, around);
   const breakable = await breakableBy(settings, transport, around);
   const carrier = new GuardedTransport(breakable?.transport ?? transport);
   running.defer(() => {
@@ -82,8 +87,15 @@ export async function startNode(settings: NodeSettings, around: Surroundings): P
   if (peers().length > 0) secure?.tls.credentials.verify();
   await around.beforeListening?.(node);
   if (isOpen) warnOfOpenDoor(listen(), logger);
-  const discovery = new PeerDiscovery(node, settings.join?.servers ?? [], (others) => {
-    transport.setPeers(others.map((server) => ({ id: server.id, ...parseAddress(server).replicate })));
+  const discovery = new PeerDiscovery({
+    clusterId: identity.clusterId,
+    state: () => node.inspect(0),
+    servers: () => node.servers,
+    joined: settings.join?.servers ?? [],
+    transport,
+  });
+  node.onChange((group) => {
+    if (group === 0) discovery.update();
   });
   const serviceHere = listenAt(self.service, listenService);
   for (const { host } of [listen(), serviceHere]) await waitForName(host, logger);
@@ -93,7 +105,7 @@ export async function startNode(settings: NodeSettings, around: Surroundings): P
   const service = await openClientPorts(settings, parts, around);
   breakable?.orders.reload(); // apply faults that were set before the port was open
   publish(settings, { self: addressesOf(self), listen: listen(), serviceHere }, logger);
-  discovery.start(service.context.router.http);
+  discovery.start(askStoreNode(service.context.router.http, key?.fingerprint ?? null));
   running.defer(() => {
     discovery.stop();
   });

@@ -1,6 +1,6 @@
 /** Nodes that speak to each other with TLS: everything that a transport must do, who is refused, and peers that speak plain TCP. */
 import { describe, expect, test } from "bun:test";
-import { connect } from "node:tls";
+import { connect, type TLSSocket } from "node:tls";
 import type { Logger } from "../../src/lib/logger.ts";
 import { PeerTls } from "../../src/net/tls/peer_tls.ts";
 import type { TlsMaterial } from "../../src/net/tls/credentials.ts";
@@ -53,10 +53,12 @@ transportConformance("TCP with TLS", async ({ clusterIdOf1 }) => {
   };
 });
 
+type Ports = Readonly<Record<1 | 2, number>>;
+
 /** Runs nodes 1 and 2, which know each other. */
 async function withPair(
   options: Readonly<Record<1 | 2, Partial<TcpNodeOptions>>>,
-  run: (one: TcpTransport, two: TcpTransport) => Promise<void>,
+  run: (one: TcpTransport, two: TcpTransport, ports: Ports) => Promise<void>,
 ): Promise<void> {
   const ports = { 1: await freePort(), 2: await freePort() };
   const one = tcpNode({ self: 1, port: ports[1], peers: { 2: ports[2] }, ...options[1] });
@@ -64,7 +66,7 @@ async function withPair(
   await one.listen();
   await two.listen();
   try {
-    await run(one, two);
+    await run(one, two, ports);
   } finally {
     one.close();
     two.close();
@@ -82,6 +84,12 @@ async function expectMeeting(one: TcpTransport, two: TcpTransport): Promise<void
       return received.length > 0;
     });
   }
+}
+
+/** Sends a heartbeat of node 1 to node 2 with the certificate in `material`. */
+function sendAs(material: TlsMaterial, port: number): TLSSocket {
+  const socket = connect({ host, port, ...material }, () => socket.write(frameOf(heartbeat({ to: 2, round: 1 }))));
+  return socket.on("error", () => undefined).resume();
 }
 
 /** A logger, and the reasons of its warnings. */
@@ -121,6 +129,38 @@ describe("nodes with TLS", () => {
       });
       await until(() => reasons.some((reason) => reason.includes("is for 10.0.0.9, and not for 127.0.0.1")));
     });
+  });
+
+  test("a common name counts as a host only for a peer whose own port has no alternative name", async () => {
+    const named = await authority.issue("node", { commonName: "localhost" });
+    const byName = (one: TcpTransport, two: TcpTransport, ports: Ports): void => {
+      one.setPeers([{ id: 2, host: "localhost", port: ports[2] }]);
+      two.setPeers([{ id: 1, host: "localhost", port: ports[1] }]);
+    };
+    await withPair({ 1: { tls: tlsOf({ material: named }) }, 2: { tls: tlsOf() } }, (one, two, ports) => {
+      byName(one, two, ports);
+      return expectMeeting(one, two);
+    });
+    await withPair({ 1: { tls: tlsOf() }, 2: { tls: tlsOf() } }, async (one, two, ports) => {
+      byName(one, two, ports);
+      await until(() => two.connected(1));
+      const socket = sendAs(named, ports[2]);
+      await until(() => socket.closed || two.counters.messagesReceived > 0);
+      socket.destroy();
+      expect(two.counters.messagesReceived).toBe(0);
+    });
+  });
+
+  test("an open connection ends when its peer moves to another host or has left", async () => {
+    for (const after of [[{ id: 1, host: "127.0.0.2", port: await freePort() }], []]) {
+      const two = { tls: tlsOf(), limits: { farewellMs: 0, drainTimeoutMs: 200 } };
+      await withPair({ 1: { tls: tlsOf() }, 2: two }, async (_one, two, ports) => {
+        const socket = sendAs(node, ports[2]);
+        await until(() => two.counters.messagesReceived === 1);
+        two.setPeers(after);
+        await until(() => socket.closed);
+      });
+    }
   });
 
   test("a peer whose certificate has expired is refused, with its name and the time", async () => {

@@ -1,6 +1,6 @@
 /**
- * Mutual TLS between the replicate ports of nodes. A peer must present a server certificate, signed by the cluster's
- * CA, for its host in the server list. A client certificate therefore gives no access to a replicate port.
+ * Mutual TLS between the replicate ports of nodes. A peer must claim the id of a member, and present a server certificate
+ * from the cluster's CA for that member's host. Other certificates of the CA give no access to a replicate port.
  */
 import type { Socket } from "node:net";
 import { checkServerIdentity, connect, TLSSocket } from "node:tls";
@@ -9,7 +9,7 @@ import type { Logger } from "../../lib/logger.ts";
 import { clientOf } from "./client_certificate.ts";
 import type { TlsCredentials, TlsPaths } from "./credentials.ts";
 import { explainFailure } from "./explain.ts";
-import type { TlsRestrictions } from "./restrictions.ts";
+import { hasAlternativeName, type TlsRestrictions } from "./restrictions.ts";
 import { handshakeMs, TlsServerSide } from "./server_side.ts";
 
 export interface PeerTlsOptions {
@@ -31,6 +31,11 @@ interface Place {
 export class PeerTls {
   readonly acceptsPlain: boolean;
   private readonly side: TlsServerSide;
+  /**
+   * The peers whose own port presents a certificate that has the host only as its common name. For other peers the
+   * common name does not count, because a user may have the name of a host.
+   */
+  private readonly namedByCommonName = new Set<string>();
 
   constructor(private readonly options: PeerTlsOptions) {
     this.acceptsPlain = options.acceptsPlain;
@@ -39,7 +44,12 @@ export class PeerTls {
 
   /** Dials a peer. The socket is connected with the event `secureConnect`, once the peer's certificate was accepted. */
   connect({ host, port }: Place): Socket {
-    return connect({ host, port, ...this.options.credentials.current(), minVersion: "TLSv1.2" });
+    const socket = connect({ host, port, ...this.options.credentials.current(), minVersion: "TLSv1.2" });
+    return socket.once("secureConnect", () => {
+      const endpoint = endpointOf({ host, port });
+      if (hasAlternativeName(socket.getPeerCertificate(), host)) this.namedByCommonName.delete(endpoint);
+      else this.namedByCommonName.add(endpoint);
+    });
   }
 
   /**
@@ -49,9 +59,19 @@ export class PeerTls {
     this.side.unwrap(raw, (socket, client) => done(socket, client.isEncrypted ? problemOf(client) : null));
   }
 
-  /** Whether the peer's certificate is valid for `host`; true if the connection does not use TLS. */
-  names(socket: Socket, host: string): boolean {
-    return !(socket instanceof TLSSocket) || checkServerIdentity(host, socket.getPeerCertificate()) === undefined;
+  /**
+   * Why an accepted connection may not speak for node `id`; null if it may. `place` is undefined for a node that is not
+   * known as a member. Such a node reconnects, so it is accepted once this node has discovered it.
+   */
+  senderProblem(socket: Socket, id: number, place: Place | undefined): string | null {
+    if (!(socket instanceof TLSSocket)) return this.memberProblem(socket, id);
+    if (place === undefined) return `it claims to be node ${id}, which this node does not know as a member`;
+    const shown = socket.getPeerCertificate();
+    const isValid = this.namedByCommonName.has(endpointOf(place))
+      ? checkServerIdentity(place.host, shown) === undefined
+      : hasAlternativeName(shown, place.host);
+    if (!isValid) return `it claims to be node ${id}, but its certificate does not name ${place.host}`;
+    return this.memberProblem(socket, id);
   }
 
   /** Why the other end of `socket` is not accepted as member `id`; null if it is. */
@@ -63,11 +83,15 @@ export class PeerTls {
   }
 
   /** Why the connection to the peer failed, if either certificate explains it; otherwise null. */
-  async explain({ host, port }: Place): Promise<string | null> {
+  async explain(place: Place): Promise<string | null> {
     const { credentials, paths } = this.options;
-    const endpoint = `${host.includes(":") ? `[${host}]` : host}:${port}`;
+    const endpoint = endpointOf(place);
     return (await explainFailure(endpoint, { material: credentials.current(), paths }, handshakeMs))?.message ?? null;
   }
+}
+
+function endpointOf({ host, port }: Place): string {
+  return `${host.includes(":") ? `[${host}]` : host}:${port}`;
 }
 
 /** Why a client's certificate does not identify a node; null if it does. */

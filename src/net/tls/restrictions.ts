@@ -1,5 +1,5 @@
 /** Optional restrictions on the TLS connections that a listener accepts, beyond a certificate from a trusted CA. */
-import { checkServerIdentity, type TlsOptions, type TLSSocket } from "node:tls";
+import { checkServerIdentity, type PeerCertificate, type TlsOptions, type TLSSocket } from "node:tls";
 import type { ClientCertificate, ClientConnection } from "../http/client_connection.ts";
 
 export interface TlsRestrictions {
@@ -37,11 +37,12 @@ function problemOf(
 ): string | null {
   if (needsServerUsage && !isServer) return "is for a client, and this port accepts only peers";
   if (commonNames.length > 0 && !commonNames.includes(commonName)) return "does not have an allowed common name";
-  const isValidFor = (host: string): boolean => {
-    const shown = socket.getPeerCertificate();
-    // Only alternative names count. Without any, Node.js would fall back to the common name.
-    return checkServerIdentity(host, { ...shown, subject: { ...shown.subject, CN: "" } }) === undefined;
-  };
+  const isValidFor = (host: string): boolean => hasAlternativeName(socket.getPeerCertificate(), host);
   if (hosts.length > 0 && !hosts.some(isValidFor)) return "is not valid for an allowed host name";
   return revocationProblem?.(serialNumber) ?? null;
+}
+
+/** Whether an alternative name of the certificate matches `host`. `checkServerIdentity` also tries the common name. */
+export function hasAlternativeName(shown: PeerCertificate, host: string): boolean {
+  return checkServerIdentity(host, { ...shown, subject: { ...shown.subject, CN: "" } }) === undefined;
 }

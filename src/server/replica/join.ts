@@ -1,10 +1,12 @@
-/** Asks a running cluster for the id and the addresses that a new replica needs. */
+/** Asks a running cluster for the id and the addresses that a new or outdated replica needs. */
 import { readEndpoint } from "../../client/endpoints.ts";
 import { exchange } from "../../client/http/exchange.ts";
 import { parseNodeReport } from "../../client/node_status.ts";
 import type { Security } from "../../client/security.ts";
 import { ProaError } from "../../lib/errors.ts";
+import { parseJson } from "../../lib/json.ts";
 import { readIdentity } from "../../storage/mod.ts";
+import type { AskPeer } from "../peer_discovery.ts";
 import type { NodeSettings } from "../settings.ts";
 
 const limits = { beginWithinMs: 3000, endWithinMs: 3000 };
@@ -44,4 +46,12 @@ export async function findCluster(
   }
   if (identity !== null) return { clusterId: identity.clusterId, servers: [] };
   throw new ProaError("UNREACHABLE", `Cannot join the cluster: ${tried.join("; ")}`, { tried });
+}
+
+export function askReplica(security: Security): AskPeer {
+  return async ({ service }, timeoutMs) => {
+    const within = { beginWithinMs: timeoutMs, endWithinMs: timeoutMs };
+    const result = await exchange(service, { method: "GET", path: "/api/status" }, within, security);
+    return result.kind === "answered" ? parseJson(result.answer.body) : null;
+  };
 }

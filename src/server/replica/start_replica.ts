@@ -9,19 +9,22 @@ import { seededRandom } from "../../lib/random.ts";
 import { listenAt } from "../../local/listen_address.ts";
 import { formatHostPort } from "../../local/server_list.ts";
 import { checkOptionNames, createMachine, MachineNode, messagePack, type StateMachine } from "../../machine/mod.ts";
+import type { Message } from "../../raft/mod.ts";
 import type { Clock } from "../../replica/mod.ts";
 import { currentRuntime } from "../../runtime/current.ts";
 import { systemClock, timeOfDay } from "../../runtime/system_clock.ts";
 import { GroupCommitStorage, openDataDirectory } from "../../storage/mod.ts";
 import { isLoopback, readClusterKey } from "../../transport/mod.ts";
-import { notListed, parseAddress } from "../addresses.ts";
+import { notListed } from "../addresses.ts";
 import { settingsOf } from "../library_options.ts";
 import { clusterIdOf, newTransport, nodeConfigOf } from "../new_node.ts";
+import { PeerDiscovery } from "../peer_discovery.ts";
+import { admitsFormerPeer } from "../removed_peers.ts";
 import type { NodeSettings } from "../settings.ts";
 import { refuseOtherMembers, warnOfOpenDoor } from "../start_checks.ts";
 import { Admin } from "./admin.ts";
 import { AdminPort } from "./admin_port.ts";
-import { findCluster } from "./join.ts";
+import { askReplica, findCluster } from "./join.ts";
 import { RunningReplica } from "./running_replica.ts";
 import type { Replica, ReplicaOptions } from "./types.ts";
 
@@ -72,7 +75,11 @@ export async function startReplica(options: ReplicaOptions): Promise<Replica> {
 
   const key = options.clusterKeyFile === undefined ? null : readClusterKey(options.clusterKeyFile);
   const address = listenAt(self.replicate, settings.listen?.replicate ?? null);
-  const peerOptions = { clusterId: identity.clusterId, listen: () => address, key, tls: secure?.peers ?? null };
+  const peerOptions = {
+    ...{ clusterId: identity.clusterId, listen: () => address, key, tls: secure?.peers ?? null },
+    admitsFormerPeer: (message: Message): boolean =>
+      admitsFormerPeer(message, (group) => (group === 0 ? node.group.raft.view : null)),
+  };
   const transport = newTransport(settings, peerOptions, { runtime, logger });
   resources.defer(() => transport.close());
   const isOpen = key === null && secure === null;
@@ -99,13 +106,17 @@ export async function startReplica(options: ReplicaOptions): Promise<Replica> {
   });
   resources.defer(() => node.stop());
   if (join.length === 0) refuseOtherMembers({ inspect: () => node.group.raft.view }, settings);
-  const updatePeers = (): void => {
-    const others = node.servers.filter((server) => server.id !== id);
-    transport.setPeers(others.map((server) => ({ id: server.id, ...parseAddress(server).replicate })));
-  };
-  updatePeers();
-  node.listeners.add(updatePeers);
+  const discovery = new PeerDiscovery({
+    clusterId: identity.clusterId,
+    state: () => node.group.raft.view,
+    servers: () => node.servers,
+    joined: settings.join?.servers ?? [],
+    transport,
+  });
+  node.listeners.add(() => discovery.update());
   await transport.listen();
+  discovery.start(askReplica(security));
+  resources.defer(() => discovery.stop());
 
   const admin = new Admin(node, security);
   const { host: hostname, port } = listenAt(self.service, settings.listen?.service ?? null);

@@ -18,7 +18,7 @@ import type { TransportCounters } from "../transport.ts";
 
 export interface AcceptorOptions {
   readonly receiver: FrameReceiver;
-  /** Other senders are accepted, but cannot displace the connections of these peers. */
+  /** Without TLS, other senders are accepted, but cannot displace the connections of these peers. */
   readonly peers: ReadonlyMap<NodeId, { readonly peer: TcpAddress }>;
   /** Verifies the certificates of peers; null without TLS. */
   readonly tls: PeerTls | null;
@@ -101,6 +101,12 @@ export class Acceptor {
       if (isWaiting && ++inbound.sweepsWaited > sweepsMax) this.refuse(inbound, "silent");
       else if (inbound.owesSign) this.give(inbound);
     }
+  }
+
+  /** Closes the connection of a peer that has left or moved, because its certificate was checked for its old host. */
+  revoke(peer: NodeId): void {
+    if (this.options.tls === null) return;
+    for (const inbound of this.inbounds) if (inbound.sender === peer) this.drop(inbound);
   }
 
   close(): void {
@@ -248,16 +254,11 @@ export class Acceptor {
 
   /**
    * Assigns the connection to `sender` and closes that peer's older connection, which must be dead. Returns false if
-   * the certificate belongs to another node. An unknown sender is accepted: it may have joined while this node was
-   * down.
+   * the certificate does not identify the sender.
    */
   private identify(inbound: Inbound, sender: NodeId): boolean {
     const { peers, tls } = this.options;
-    const known = peers.get(sender);
-    const problem =
-      known !== undefined && tls?.names(inbound.socket, known.peer.host) === false
-        ? `it claims to be node ${sender}, but its certificate does not name ${known.peer.host}`
-        : (tls?.memberProblem(inbound.socket, sender) ?? null);
+    const problem = tls?.senderProblem(inbound.socket, sender, peers.get(sender)?.peer) ?? null;
     if (problem !== null) {
       this.options.counters.framesForeign++;
       this.cutOffStranger(inbound, "peer refused", problem);

@@ -28,6 +28,8 @@ export interface TcpOptions {
   readonly key: ClusterKey | null;
   /** Null or omitted for plain TCP. */
   readonly tls?: PeerTls | null;
+  /** With TLS, filters the messages of a peer during the grace period after its removal. Default: none is admitted. */
+  readonly admitsFormerPeer?: (message: Message) => boolean;
   readonly limits: TcpLimits;
   readonly logger: Logger;
 }
@@ -52,7 +54,6 @@ export class TcpTransport implements Transport {
     const { counters } = this;
     this.clusterId = clusterIdBytes(options.clusterId);
     this.proof = options.key === null ? null : { key: options.key, clusterId: this.clusterId, self };
-    this.setPeers(options.peers);
     this.acceptor = new Acceptor({
       receiver: { self, clusterId: this.clusterId, peers: null },
       peers: this.dialers,
@@ -62,8 +63,13 @@ export class TcpTransport implements Transport {
       limits,
       logger,
       counters,
-      onMessage: (message) => this.onMessage(message),
+      onMessage: (message) => {
+        const isFormer = tls !== null && this.leaving.has(message.from);
+        if (isFormer && options.admitsFormerPeer?.(message) !== true) counters.framesForeign++;
+        else this.onMessage(message);
+      },
     });
+    this.setPeers(options.peers);
   }
 
   /**
@@ -94,6 +100,7 @@ export class TcpTransport implements Transport {
       const known = this.dialers.get(peer.id);
       if (known?.peer.host === peer.host && known.peer.port === peer.port) continue;
       known?.dialer.close();
+      if (known !== undefined && known.peer.host !== peer.host) this.acceptor.revoke(peer.id);
       const onDown = (): void => this.onPeerDown(peer.id);
       const dialer = new Dialer({ peer, clusterId, proof: this.proof, tls, limits, logger, counters, onDown });
       this.dialers.set(peer.id, { peer, dialer });
@@ -139,6 +146,7 @@ export class TcpTransport implements Transport {
       this.leaving.delete(id);
       this.dialers.get(id)?.dialer.close();
       this.dialers.delete(id);
+      this.acceptor.revoke(id);
     }
     for (const { dialer } of this.dialers.values()) dialer.sweep(nowMs);
     this.acceptor.sweep();

@@ -2,7 +2,9 @@
 import { z } from "zod";
 import { isSameSecret, parseJoinToken } from "../../../auth/join_token.ts";
 import { invalidRequest } from "../../../lib/errors.ts";
-import { isLoopbackName } from "../../../lib/hosts.ts";
+import { isLoopbackName, parseHost } from "../../../lib/hosts.ts";
+import type { ClientCertificate } from "../../../net/http/client_connection.ts";
+import type { Server } from "../../../raft/mod.ts";
 import { authorize } from "../../../service/call.ts";
 import { groupZero } from "../../../service/group.ts";
 import { admitHost, offerJoin } from "../../../service/join/admit.ts";
@@ -41,15 +43,25 @@ export const postJoin: Handler = async (exchange) => {
   return jsonResponse(exchange.context, { status: 200 }, grant);
 };
 
-/** A joining node is not a user. It may list the members if it has the credential that the peer port requires. */
+/** A joining or outdated node has no token. It may list the members with the cluster key or a node certificate. */
 export const getJoinMembers: Handler = async (exchange) => {
   const { context, request, target } = exchange;
   parseQuery(target.query, []);
   const status = context.node.status(groupZero);
-  if (!isPeer(exchange, status.transport.key) && request.client.certificate?.isServer !== true)
+  if (!isPeer(exchange, status.transport.key) && !isNodeCertificate(request.client.certificate, status.servers))
     await authorize(exchange, "user");
   return jsonResponse(context, { status: 200 }, joinMembers.parse(status));
 };
+
+/**
+ * A node may start before it is added, so any host name counts. A certificate without key usages is valid for servers
+ * even if it belongs to a user, so a common name counts only if it is the host of a member.
+ */
+function isNodeCertificate(certificate: ClientCertificate | null, servers: readonly Server[]): boolean {
+  if (certificate?.isServer !== true) return false;
+  if (certificate.alternativeNames.some((name) => /^(?:DNS|IP):/.test(name))) return true;
+  return servers.some(({ replicate }) => parseHost(replicate)?.name === certificate.commonName.toLowerCase());
+}
 
 /** Without a key or TLS, a cluster with users has its peer ports on loopback. */
 function isPeer({ context, request }: Exchange, keyFingerprint: string | null): boolean {
