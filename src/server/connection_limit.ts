@@ -1,5 +1,6 @@
 /** Bounds the clients of a node by its file descriptors: closes idle connections, refuses new ones, and logs both. */
-import { outputLimitsFor } from "../net/http/limits.ts";
+import { InputBudget } from "../net/http/input_budget.ts";
+import { outputLimitsFor, receivingBytesMaxFor } from "../net/http/limits.ts";
 import { OutputBudget } from "../net/http/output_budget.ts";
 import type { ConnectionLimit, ServerRequest } from "../net/http/types.ts";
 import { ProaError } from "../lib/errors.ts";
@@ -61,13 +62,11 @@ export function newConnectionLimit(options: ConnectionLimitOptions): ConnectionL
     slow.closed++;
     if (clock.now() < slow.loggedAt + quietMs) return;
     slow.loggedAt = clock.now();
-    logger.log("warn", "closing slow clients", {
-      closed: slow.closed,
-      reason: "too much output is unread, or too many messages are incomplete",
-    });
+    logger.log("warn", "closing slow clients", { closed: slow.closed, reason: "too much output is unread" });
   }, outputLimitsFor(options.memoryLimitBytes));
   return {
     output,
+    input: new InputBudget(receivingBytesMaxFor(options.memoryLimitBytes)),
     connectionsMax,
     idleMsMin,
     reserve: { size: reserveSize, isPeer: (request) => isPeer(request, access) },

@@ -1,4 +1,5 @@
 /** Every limit of the service port, with its unit and its reason. */
+import { receivingBytesMaxFor } from "../net/http/limits.ts";
 
 export interface ServiceLimits {
   /** The memory that the process must stay under. */
@@ -57,7 +58,7 @@ export const defaultServiceLimits: ServiceLimits = {
   batchBytesMax: 6 * 1024 * 1024,
   batchResponseBytesMax: 32 * 1024 * 1024,
   rangeResponseBytesMax: 512 * 1024 * 1024,
-  receivingBytesMax: 256 * 1024 * 1024,
+  receivingBytesMax: receivingBytesMaxFor(Infinity),
   messageBytesMax: 4 * 1024 * 1024,
   queriesMax: 1024,
   unreadBytesMax: 32 * 1024 * 1024,
@@ -74,12 +75,12 @@ export const defaultServiceLimits: ServiceLimits = {
 
 /** The default limits, lowered to fit a memory limit. Building a response takes several times its size. */
 export function serviceLimitsFor(memoryLimitBytes: number): ServiceLimits {
-  const { rangeResponseBytesMax, receivingBytesMax } = defaultServiceLimits;
+  const { rangeResponseBytesMax } = defaultServiceLimits;
   return {
     ...defaultServiceLimits,
     memoryLimitBytes,
     rangeResponseBytesMax: Math.min(rangeResponseBytesMax, memoryLimitBytes / 32),
-    receivingBytesMax: Math.min(receivingBytesMax, memoryLimitBytes / 8),
+    receivingBytesMax: receivingBytesMaxFor(memoryLimitBytes),
   };
 }
 

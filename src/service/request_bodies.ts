@@ -1,4 +1,6 @@
 /** Receives request bodies within limits of size, time and memory. */
+import { InputBudget, type InputHolder } from "../net/http/input_budget.ts";
+import { InputBuffer } from "../net/http/input_buffer.ts";
 import type { ServerRequest } from "../net/http/types.ts";
 import { invalidRequest, ProaError } from "../lib/errors.ts";
 import { readJson } from "../lib/json.ts";
@@ -15,14 +17,13 @@ export interface BodyRequest {
 }
 
 export class BodyReceiver {
+  /** For the bytes that have arrived of all incomplete bodies. A declared length costs the client nothing, so it does not count. */
+  readonly budget: InputBudget;
   private readonly clock: Clock;
-  private readonly limits: ServiceLimits;
-  /** The bytes that have arrived of all incomplete bodies. A declared length costs the client nothing, so it does not count. */
-  private heldBytes = 0;
 
   constructor(clock: Clock, limits: ServiceLimits) {
     this.clock = clock;
-    this.limits = limits;
+    this.budget = new InputBudget(limits.receivingBytesMax);
   }
 
   /**
@@ -33,37 +34,36 @@ export class BodyReceiver {
     refuseCoded(request, wanted);
     const declared = Number(request.headers.get("content-length"));
     if (declared > wanted.bytesMax) throw tooLarge(wanted, `${declared} bytes`);
-    const { body } = request;
-    return body === null ? new Uint8Array(0) : this.beforeDeadline(this.read(body, wanted), wanted);
-  }
-
-  /** After a timeout this ends with the response, when the server abandons the body. */
-  private async read(body: AsyncIterable<Uint8Array>, wanted: BodyRequest): Promise<Uint8Array> {
-    const chunks: Uint8Array[] = [];
-    let length = 0;
-    try {
-      for await (const chunk of body) {
-        length += chunk.length;
-        this.heldBytes += chunk.length;
-        if (length > wanted.bytesMax) throw tooLarge(wanted, `more than ${wanted.bytesMax} bytes`);
-        if (this.heldBytes > this.limits.receivingBytesMax) throw overloaded(wanted);
-        chunks.push(chunk);
-      }
-      return new Uint8Array(Buffer.concat(chunks, length));
-    } finally {
-      this.heldBytes -= length;
-    }
-  }
-
-  private beforeDeadline(body: Promise<Uint8Array>, wanted: BodyRequest): Promise<Uint8Array> {
+    const { body, client } = request;
+    if (body === null) return new Uint8Array(0);
+    const input = new InputBuffer();
+    let failure: ProaError | null = null;
     return new Promise((resolve, reject) => {
-      const cancel = this.clock.at(wanted.deadline, () => {
-        reject(invalidRequest(wanted.action, `${wanted.what} did not arrive in time`));
-      });
-      body.then(resolve, (error: unknown) => {
-        reject(error instanceof ProaError ? error : brokenOff(wanted, error));
-      });
-      body.finally(cancel).catch(() => undefined);
+      const end = (): void => {
+        cancelTimer();
+        input.skip();
+        this.budget.release(holder);
+      };
+      const fail = (error: ProaError): void => {
+        end();
+        reject((failure ??= error));
+      };
+      const holder: InputHolder = { client, drop: (reason) => fail((reason === "late" ? late : overloaded)(wanted)) };
+      const cancelTimer = this.clock.at(wanted.deadline, () => holder.drop("late"));
+      // After a failure, the loop ends with the next chunk, or with the response, when the server abandons the body.
+      const read = async (): Promise<void> => {
+        for await (const chunk of body) {
+          if (failure !== null) return;
+          input.push(chunk, declared > 0 ? declared : undefined);
+          if (input.length > wanted.bytesMax) throw tooLarge(wanted, `more than ${wanted.bytesMax} bytes`);
+          if (input.length === declared) continue; // the body is complete
+          input.trim();
+          this.budget.hold(holder, input.length, "incomplete");
+        }
+        resolve(new Uint8Array(input.bytes));
+        end();
+      };
+      read().catch((error: unknown) => fail(error instanceof ProaError ? error : brokenOff(wanted, error)));
     });
   }
 }
@@ -96,6 +96,10 @@ function tooLarge(wanted: BodyRequest, size: string): ProaError {
     "TOO_LARGE",
     `Cannot ${wanted.action}: ${wanted.what} has ${size}, the limit is ${wanted.bytesMax}`,
   );
+}
+
+function late(wanted: BodyRequest): ProaError {
+  return invalidRequest(wanted.action, `${wanted.what} did not arrive in time`);
 }
 
 function overloaded(wanted: BodyRequest): ProaError {

@@ -6,10 +6,9 @@ import { assert } from "../../src/lib/assert.ts";
 import { ProaError } from "../../src/lib/errors.ts";
 import { seededRandom } from "../../src/lib/random.ts";
 import type { HttpServer, ServeOptions } from "../../src/net/http/types.ts";
-import { expectFields } from "../api/expect_fields.ts";
 import { sendRaw } from "../api/raw_client.ts";
-import { errorOf, serve, until, withCluster } from "../api/service_cluster.ts";
-import { RawClient } from "./wire_bytes.ts";
+import { serve, until, withCluster } from "../api/service_cluster.ts";
+import { httpRequest, RawClient } from "./wire_bytes.ts";
 
 const utf8 = new TextEncoder();
 
@@ -145,28 +144,25 @@ test("a path that was sent unfolded is refused or means what it folds to, and ne
     }
   }));
 
-test("a body that does not arrive is refused in time, and bodies share a bounded room", () =>
+test("a body that does not arrive is refused in time, or when another body needs its memory", () =>
   withCluster(
     1,
     async (cluster) => {
-      await cluster.leader();
-      const { port } = cluster.one.service;
-      const head =
-        "PUT /v1/kv/k HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\nX-Proa-Timeout-Ms: 150\r\nContent-Length: 600";
-      const sendSlowly = (): Promise<string> => sendRaw(port, utf8.encode(`${head}\r\n\r\n${"a".repeat(599)}`));
-      let slow = sendSlowly();
-      const put = (): Promise<Response> =>
-        fetch(`${cluster.one.url}/v1/kv/other`, { method: "PUT", body: new Uint8Array(600) });
-      let refused: Response | null = null;
-      for (let i = 0; i < 200 && refused === null; i++) {
-        const response = await put(); // until the slow one has come
-        if (response.status === 503) refused = response;
-        else if (i % 40 === 39) slow = sendSlowly(); // a put was being received when it came
-      }
-      assert(refused !== null, "there was room for ever");
-      expectFields(await errorOf(refused), { code: "OVERLOADED", applied: "no" });
-      expect(await slow).toContain("Cannot put: the value did not arrive in time");
-      expect((await put()).status).toBe(200);
+      const { url, service } = await cluster.leader();
+      const { budget } = service.context.bodies;
+      const sendSlowly = (timeoutMs: number): Promise<string> => {
+        const head = `PUT /v1/kv/k HTTP/1.1\r\nConnection: close\r\nX-Proa-Timeout-Ms: ${timeoutMs}\r\nContent-Length: 600`;
+        return sendRaw(service.port, utf8.encode(`${head}\r\n\r\n${"a".repeat(599)}`));
+      };
+      expect(await sendSlowly(50)).toContain("Cannot put: the value did not arrive in time");
+      const stalled = sendSlowly(60_000);
+      await until(() => budget.bytesLeft === 401);
+      const writer = await new RawClient(service.port).send(
+        httpRequest("PUT /v1/kv/k", "b".repeat(600)).subarray(0, -1),
+      );
+      expect(await stalled).toMatch(/^HTTP\/1.1 503 .*"OVERLOADED"/s);
+      expect(await (await writer.send("b")).read("\r\n")).toMatch(/^HTTP\/1.1 200 /);
+      expect([await (await fetch(`${url}/v1/kv/k`)).text(), budget.bytesLeft]).toEqual(["b".repeat(600), 1000]);
     },
     { receivingBytesMax: 1000 },
   ));

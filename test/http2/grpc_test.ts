@@ -1,7 +1,9 @@
 /** Calls with one message each way, however their client cuts it. */
 import { expect, test } from "bun:test";
+import { defaultTimeouts } from "../../src/net/http/limits.ts";
 import { encodeHeaders } from "../../src/net/http2/hpack_encoder.ts";
 import { GrpcHandler } from "../../src/net/http2/mod.ts";
+import { passDeadline } from "../http/slow_input.ts";
 import { FakeSocket } from "./fake_socket.ts";
 
 const headers = encodeHeaders([
@@ -60,4 +62,15 @@ test("no message, two messages and one that is too long are refused", async () =
     expect(first).toMatch(/^headers 1 \d+!$/);
     expect(more).toEqual([]);
   }
+});
+
+test("a call whose message never begins has a deadline", async () => {
+  const methods = new Map([["/a/echo", { kind: "unary", call: () => undefined } as const]]);
+  const handler = new GrpcHandler({ methods, messageBytesMax: 10, receivingBytesMax: 1000, admit: () => null });
+  const socket = new FakeSocket(handler);
+  socket.greet();
+  socket.send("headers", 1, 4, headers);
+  socket.connection.sweep(0, defaultTimeouts);
+  passDeadline(handler.budget);
+  expect(await socket.sent()).toContain("reset 1 0");
 });

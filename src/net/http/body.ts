@@ -2,6 +2,7 @@
 import { BadRequest, parseField } from "./head.ts";
 import { InputBuffer } from "./input_buffer.ts";
 import { headBytesMax } from "./limits.ts";
+import type { TimeSlice } from "./time_slice.ts";
 
 /** Body bytes that the handler has not read, above which the client is paused. */
 const waitingBytesMax = 256 * 1024;
@@ -43,9 +44,17 @@ export class RequestBody implements AsyncIterable<Uint8Array> {
     return this.complete ? 0 : this.chunkState === "none" ? this.left : Infinity;
   }
 
-  /** Consumes the part of `input` that belongs to the body. Throws {@link BadRequest}. */
-  take(input: InputBuffer): void {
-    if (this.failure !== null && this.missingBytes === Infinity) return input.skip(); // the framing is lost
+  /** Bytes that have arrived, and that the handler has not read. */
+  get waitingBytes(): number {
+    return this.waiting.length;
+  }
+
+  /**
+   * Consumes the part of `input` that belongs to the body. Returns false if `slice` ran out first. Throws
+   * {@link BadRequest}.
+   */
+  take(input: InputBuffer, slice: TimeSlice): boolean {
+    if (this.failure !== null && this.missingBytes === Infinity) input.skip(); // the framing is lost
     while (!this.complete && input.length > 0) {
       if (this.chunkState === "none" || this.chunkState === "data") {
         const part = input.take(Math.min(this.left, input.length));
@@ -57,11 +66,13 @@ export class RequestBody implements AsyncIterable<Uint8Array> {
       const end = input.bytes.indexOf(10, this.scannedBytes);
       if ((end === -1 ? input.length : end) >= lineBytesMax) throw new BadRequest(400, "a chunk line is too long");
       this.scannedBytes = end === -1 ? input.length : 0;
-      if (end === -1) return;
+      if (end === -1) break;
       // A proxy that treats a bare LF differently would see another request here (RFC 9112 §7.1).
       if (input.bytes[end - 1] !== 13) throw new BadRequest(400, "a chunk line does not end with CRLF");
       this.readLine(Buffer.from(input.take(end + 1)).toString("latin1", 0, end - 1));
+      if (this.chunkState === "size" && input.length > 0 && slice.isSpent()) return false;
     }
+    return true;
   }
 
   /** Adds content without framing. */

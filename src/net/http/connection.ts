@@ -1,25 +1,30 @@
 /** One HTTP/1.1 connection. Requests run one at a time, in order. It may switch to WebSocket or HTTP/2. */
 import { RequestBody } from "./body.ts";
+import type { ClientConnection } from "./client_connection.ts";
 import { BadRequest, headText, parseHead, type RequestHead } from "./head.ts";
+import type { InputHolder } from "./input_budget.ts";
 import { InputBuffer } from "./input_buffer.ts";
 import { type ConnectionTimeouts, headBytesMax } from "./limits.ts";
 import { internalErrorResponse, ServerResponse } from "./response.ts";
 import { ResponseWriter } from "./response_writer.ts";
 import type { StreamReceiver } from "./stream.ts";
 import type { SupervisedStream } from "./supervised_stream.ts";
+import { TimeSlice } from "./time_slice.ts";
 import type { ServeOptions, ServerRequest, SwitchedProtocol } from "./types.ts";
 import { handshakeResponse, WebSocketStream } from "./web_socket.ts";
 
 /** Pipelined input above which the connection is paused. */
 const pipelinedBytesMax = 256 * 1024;
-/** Pipelined requests that run before the event loop gets to serve timers and other connections. */
-const burstRequestsMax = 64;
+/** Input up to this size is not charged to the input budget. The connection limit bounds its sum. */
+const unchargedBytesMax = 16 * 1024;
 
 /** The first byte of a TLS handshake, and the fatal alert that a plaintext port replies with. */
 const tlsRecord = 0x16;
 const tlsRefusal = Uint8Array.of(21, 3, 1, 0, 2, 2, 40);
 /** The HTTP/2 preface starts like a request head with this line. */
 const http2Line = "PRI * HTTP/2.0";
+
+type PauseReason = "body" | "pipeline" | "turn";
 
 export interface ConnectionEvents {
   /** Returns the rejection if the node has no room for this connection. `request` is null for HTTP/2. */
@@ -29,7 +34,7 @@ export interface ConnectionEvents {
   closed(connection: HttpConnection): void;
 }
 
-export class HttpConnection implements StreamReceiver {
+export class HttpConnection implements StreamReceiver, InputHolder {
   private readonly input = new InputBuffer();
   private readonly output: ResponseWriter;
   /** How much of `input` is known not to contain the end of the head. */
@@ -40,10 +45,11 @@ export class HttpConnection implements StreamReceiver {
   private isResponding = false;
   private isClosed = false;
   private hasPeerEnded = false;
+  /** Since when the next head, or the rest of an answered request before it, is incomplete. */
   private headSince: number | null = null;
   private activeAt = performance.now();
   private pingedAt = this.activeAt;
-  private readonly pauses = new Set<"body" | "pipeline">();
+  private readonly pauses = new Set<PauseReason>();
 
   constructor(
     private readonly stream: SupervisedStream,
@@ -51,6 +57,10 @@ export class HttpConnection implements StreamReceiver {
     private readonly events: ConnectionEvents,
   ) {
     this.output = new ResponseWriter(stream);
+  }
+
+  get client(): ClientConnection {
+    return this.stream.client;
   }
 
   get isOpen(): boolean {
@@ -86,6 +96,8 @@ export class HttpConnection implements StreamReceiver {
 
   closed(): void {
     this.isClosed = true;
+    this.input.skip();
+    this.charge();
     this.events.closed(this);
     this.body?.fail(new BadRequest(400, "the connection was closed"));
     this.output.close();
@@ -102,6 +114,11 @@ export class HttpConnection implements StreamReceiver {
 
   destroy(): void {
     this.stream.destroy();
+  }
+
+  drop(): void {
+    this.body?.abandon();
+    this.destroy();
   }
 
   /** Enforces the timeouts. */
@@ -122,16 +139,22 @@ export class HttpConnection implements StreamReceiver {
 
   private readonly fail = (error: unknown): void => this.stream.fail(error);
 
-  /** Parses as much of the input as the current request allows. */
   private advance(): void {
+    if (!this.pauses.has("turn")) this.parse();
+    this.charge();
+  }
+
+  /** Parses as much of the input as the current request allows. */
+  private parse(): void {
     try {
       while (this.isOpen && this.switched === null) {
-        this.body?.take(this.input);
+        if (!this.takeBody()) return this.yieldTurn();
         const isInBody = this.body?.complete === false;
         if (this.isResponding) {
           if (this.hasPeerEnded && isInBody) this.body?.fail(new BadRequest(400, "the body is incomplete"));
           return this.setPause("pipeline", this.input.length > pipelinedBytesMax);
         }
+        if (isInBody) this.headSince ??= performance.now();
         const head = isInBody ? null : this.readHead();
         if (head === null) return this.hasPeerEnded ? this.end() : this.setPause("pipeline", false);
         this.begin(head);
@@ -141,6 +164,27 @@ export class HttpConnection implements StreamReceiver {
       if (this.isResponding) this.body?.fail(error);
       else this.reject(error);
     }
+  }
+
+  /** Returns false if the time slice ran out. */
+  private takeBody(): boolean {
+    if (this.body === null || this.body.complete) return true;
+    if (this.body.missingBytes <= this.input.length) this.headSince = null;
+    return this.body.take(this.input, TimeSlice.of(this.client));
+  }
+
+  private yieldTurn(): void {
+    this.setPause("turn", true);
+    TimeSlice.of(this.client).defer(() => {
+      this.setPause("turn", false);
+      this.stream.guard(() => this.advance());
+    });
+  }
+
+  private charge(): void {
+    const bytes = this.isClosed ? 0 : this.input.length + (this.body?.waitingBytes ?? 0);
+    if (bytes > unchargedBytesMax) this.stream.inputBudget.hold(this, bytes, "queued");
+    else this.stream.inputBudget.release(this);
   }
 
   private readHead(): RequestHead | null {
@@ -186,7 +230,10 @@ export class HttpConnection implements StreamReceiver {
               if (expectsContinue && isMissing) this.output.write("HTTP/1.1 100 Continue\r\n\r\n");
             },
             pause: () => this.setPause("body", true),
-            resume: () => this.setPause("body", false),
+            resume: () => {
+              this.setPause("body", false);
+              this.charge();
+            },
           });
     const request = { ...head, url: `http://proa${head.target}`, body, client: this.stream.client };
     const rejection = this.requests++ === 0 ? this.events.admit(this, request) : null;
@@ -214,12 +261,12 @@ export class HttpConnection implements StreamReceiver {
     const isDelimited = !head.isOld || !("transfer-encoding" in response.headers);
     const keepsAlive = head.keepsAlive && isRead && isDelimited && !(this.hasPeerEnded && this.input.length === 0);
     await this.output.send(head, response, keepsAlive);
-    if (this.requests % burstRequestsMax === 0 && this.input.length > 0)
-      await new Promise((resolve) => setImmediate(resolve));
+    if (this.input.length > 0 && TimeSlice.of(this.client).isSpent()) await TimeSlice.of(this.client).next();
     this.isResponding = false;
     body?.abandon();
     if (!keepsAlive) return this.end();
     this.activeAt = performance.now();
+    this.stream.inputBudget.release(this); // a response counts as progress
     this.events.idle(this);
     this.advance();
   }
@@ -234,6 +281,7 @@ export class HttpConnection implements StreamReceiver {
     this.switched = protocol;
     this.body?.abandon();
     this.setPause("pipeline", false);
+    this.stream.inputBudget.release(this);
     if (this.input.length > 0) protocol.data(this.input.take());
     if (this.hasPeerEnded) protocol.ended();
   }
@@ -246,11 +294,12 @@ export class HttpConnection implements StreamReceiver {
 
   private end(): void {
     this.input.skip();
+    this.charge();
     this.activeAt = performance.now();
     this.stream.end();
   }
 
-  private setPause(reason: "body" | "pipeline", isPaused: boolean): void {
+  private setPause(reason: PauseReason, isPaused: boolean): void {
     const before = this.pauses.size;
     if (isPaused) this.pauses.add(reason);
     else this.pauses.delete(reason);

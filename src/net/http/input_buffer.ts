@@ -42,6 +42,13 @@ export class InputBuffer {
     return length === bytes.length ? bytes : bytes.subarray(0, length);
   }
 
+  /** Copies the bytes if they are a small part of a large buffer, which they would keep alive while they wait. */
+  trim(): void {
+    if ((this.length + this.spareBytes) * 2 >= this.bytes.buffer.byteLength) return;
+    this.bytes = new Uint8Array(this.bytes);
+    this.spareBytes = 0;
+  }
+
   skip(length = this.length): void {
     if (length >= this.bytes.length) {
       this.bytes = empty;

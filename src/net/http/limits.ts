@@ -42,6 +42,11 @@ export function outputLimitsFor(memoryLimitBytes: number): OutputLimits {
   return { ...defaultOutputLimits, totalBytesMax, stalledBytesMax };
 }
 
+/** The limit of an input budget, lowered to fit a node's memory limit. */
+export function receivingBytesMaxFor(memoryLimitBytes: number): number {
+  return Math.min(256 * 1024 * 1024, memoryLimitBytes / 8);
+}
+
 /** The largest request head or trailer section. A key of 8 KiB takes three times as much in a path. */
 export const headBytesMax = 64 * 1024;
 

@@ -1,7 +1,4 @@
-/**
- * Limits the memory that waits for clients: unsent output, and incomplete WebSocket messages. Each protocol limits only
- * its own connection.
- */
+/** Limits the unsent output of all connections. Each protocol limits only its own connection. */
 import { contained } from "./failure_boundary.ts";
 import { defaultOutputLimits, type OutputLimits } from "./limits.ts";
 
@@ -19,6 +16,8 @@ interface Backlog {
 }
 
 const stalledChecksMin = 8;
+/** A single connection may hold this much, or twice the whole budget if that is more. Every single response fits. */
+const singleBytesMin = 128 * 1024 * 1024;
 
 export class OutputBudget {
   private readonly backlogs = new Map<OutputHolder, Backlog>();
@@ -67,13 +66,13 @@ export class OutputBudget {
     this.shed([...this.backlogs], this.limits.totalBytesMax);
   });
 
-  /** Closes the largest holders until the rest fits. A single connection is left to the limits of its protocol. */
+  /** Closes the largest holders until the rest fits. */
   private shed(candidates: [OutputHolder, Backlog][], bytesMax: number): void {
     let bytes = candidates.reduce((sum, [, backlog]) => sum + backlog.bytes, 0);
-    for (const [holder, backlog] of candidates.sort(([, a], [, b]) => b.bytes - a.bytes).slice(0, -1)) {
-      if (bytes <= bytesMax) return;
+    const singleBytesMax = Math.max(singleBytesMin, 2 * this.limits.totalBytesMax);
+    for (const [holder, backlog] of candidates.sort(([, a], [, b]) => b.bytes - a.bytes)) {
+      if (bytes <= (bytes === backlog.bytes ? singleBytesMax : bytesMax)) return;
       bytes -= backlog.bytes;
-      if (!this.backlogs.has(holder)) continue; // its connection was closed for its other backlog
       holder.destroy();
       this.onClosed();
     }

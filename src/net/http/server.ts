@@ -6,7 +6,8 @@ import { portError } from "../../lib/listen_errors.ts";
 import { sleep } from "../../lib/sleep.ts";
 import { type ConnectionEvents, HttpConnection } from "./connection.ts";
 import { ConnectionBudget } from "./connection_budget.ts";
-import { defaultTimeouts } from "./limits.ts";
+import { InputBudget } from "./input_budget.ts";
+import { defaultTimeouts, receivingBytesMaxFor } from "./limits.ts";
 import { OutputBudget } from "./output_budget.ts";
 import type { Listen, StreamListener } from "./stream.ts";
 import { SupervisedStream } from "./supervised_stream.ts";
@@ -20,6 +21,7 @@ export function serveHttp(options: ServeOptions, listenPlain: Listen): HttpServe
   const connections = new Set<HttpConnection>();
   const budget = connectionLimit === undefined ? null : ConnectionBudget.of(connectionLimit);
   const output = connectionLimit?.output ?? new OutputBudget();
+  const input = connectionLimit?.input ?? new InputBudget(receivingBytesMaxFor(Infinity));
   const events: ConnectionEvents = {
     admit: (connection, request) => budget?.admit(connection, request) ?? null,
     idle: (connection) => budget?.touch(connection),
@@ -29,7 +31,7 @@ export function serveHttp(options: ServeOptions, listenPlain: Listen): HttpServe
     },
   };
   const listener = listen(options, listenTcp, (socket) => {
-    const stream = new SupervisedStream(socket, output);
+    const stream = new SupervisedStream(socket, output, input);
     const connection = new HttpConnection(stream, options, events);
     stream.receiver = connection;
     connections.add(connection);

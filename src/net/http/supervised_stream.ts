@@ -1,6 +1,7 @@
 /** The protocol-independent part of a connection: the failure boundary, the slow-reader timeout and the final drain. */
 import type { ClientConnection } from "./client_connection.ts";
 import { reportInternalError } from "./failure_boundary.ts";
+import type { InputBudget } from "./input_budget.ts";
 import type { ConnectionTimeouts } from "./limits.ts";
 import type { OutputBudget } from "./output_budget.ts";
 import type { ByteStream, StreamReceiver } from "./stream.ts";
@@ -17,12 +18,11 @@ export class SupervisedStream implements ByteStream, StreamReceiver {
   /** The bytes sent as of the last sweep, and the time at which a sweep last saw progress. */
   private sweptBytes = 0;
   private progressAt = performance.now();
-  /** Charged separately, so that sending does not count as progress in reading. */
-  private readonly incomplete = { sentBytes: 0, destroy: (): void => this.destroy() };
 
   constructor(
     private readonly socket: ByteStream,
     private readonly budget: OutputBudget,
+    readonly inputBudget: InputBudget,
   ) {}
 
   get client(): ClientConnection {
@@ -41,14 +41,6 @@ export class SupervisedStream implements ByteStream, StreamReceiver {
     if (bytes === this.queuedBytes) return;
     this.queuedBytes = bytes;
     this.charge();
-  }
-
-  /** Declares how many bytes the protocol holds of a message that the client has not finished. */
-  setIncompleteBytes(bytes: number): void {
-    const held = this.isClosed ? 0 : bytes;
-    if (held === this.incomplete.sentBytes) return;
-    this.incomplete.sentBytes = held;
-    this.budget.update(this.incomplete, held);
   }
 
   write(bytes: Uint8Array): void {
@@ -111,7 +103,6 @@ export class SupervisedStream implements ByteStream, StreamReceiver {
     if (this.isClosed) return;
     this.isClosed = true;
     this.charge();
-    this.setIncompleteBytes(0);
     this.guard(() => this.receiver?.closed());
   }
 

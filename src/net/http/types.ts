@@ -2,6 +2,7 @@
 
 import type { ClientConnection } from "./client_connection.ts";
 import type { ServerResponse } from "./response.ts";
+import type { InputBudget } from "./input_budget.ts";
 import type { ConnectionTimeouts } from "./limits.ts";
 import type { OutputBudget } from "./output_budget.ts";
 import type { ByteStream, Listen, StreamReceiver } from "./stream.ts";
@@ -48,6 +49,8 @@ export interface ConnectionLimit {
   closedIdle(): void;
   /** The budget for the unsent output of these connections. Default: each server has its own. */
   readonly output?: OutputBudget;
+  /** The same for their unprocessed HTTP/1.1 and WebSocket input. */
+  readonly input?: InputBudget;
   /** Connections beyond the limit that only other nodes may use. */
   readonly reserve?: { size(): number; isPeer(request: ServerRequest): boolean };
 }

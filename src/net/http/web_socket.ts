@@ -2,11 +2,14 @@
 import { isUtf8 } from "node:buffer";
 import process from "node:process";
 import { ByteWriter } from "../../lib/byte_writer.ts";
+import type { ClientConnection } from "./client_connection.ts";
 import { type RequestHead, tokens } from "./head.ts";
+import type { DropReason, InputHolder } from "./input_budget.ts";
 import { InputBuffer } from "./input_buffer.ts";
 import { backlogBytesMax } from "./limits.ts";
 import { ServerResponse } from "./response.ts";
 import type { SupervisedStream } from "./supervised_stream.ts";
+import { TimeSlice } from "./time_slice.ts";
 import type { ServerRequest, ServerWebSocket, SwitchedProtocol, WebSocketHandler, WebSocketReceiver } from "./types.ts";
 
 /** Larger messages are written directly instead of being coalesced. */
@@ -46,8 +49,10 @@ interface Frame {
   readonly length: number;
 }
 
-export class WebSocketStream implements ServerWebSocket, SwitchedProtocol {
+export class WebSocketStream implements ServerWebSocket, SwitchedProtocol, InputHolder {
   readonly isIdle = false;
+  readonly client: ClientConnection;
+  private readonly slice: TimeSlice;
   private readonly receiver: WebSocketReceiver;
   /** Small frames share one system call. One call for each costs three times as much. */
   private readonly gathered = new ByteWriter(256);
@@ -58,6 +63,7 @@ export class WebSocketStream implements ServerWebSocket, SwitchedProtocol {
   /** The fragments of the current message. Null between messages. */
   private fragments: InputBuffer | null = null;
   private isClosed = false;
+  private hasPeerEnded = false;
   private readonly pausedBy = new Set<object>();
   private isSocketPaused = false;
   /** Whether the client has shown activity since the last {@link probe}. */
@@ -68,6 +74,8 @@ export class WebSocketStream implements ServerWebSocket, SwitchedProtocol {
     private readonly handler: WebSocketHandler,
     handshake: ServerRequest,
   ) {
+    this.client = stream.client;
+    this.slice = TimeSlice.of(this.client);
     this.receiver = handler.open(this, handshake);
   }
 
@@ -112,22 +120,31 @@ export class WebSocketStream implements ServerWebSocket, SwitchedProtocol {
     const room = new Uint8Array(123);
     const text = room.subarray(0, new TextEncoder().encodeInto(reason, room).written); // whole characters only
     this.post(opcodes.close, Uint8Array.of(code >> 8, code & 0xff, ...text));
-    this.ended();
+    this.end();
+  }
+
+  drop(reason: DropReason): void {
+    if (reason === "late") this.close(1008, "the message did not arrive in time");
+    else this.close(1013, "too many messages are being received");
   }
 
   leave(): void {
     this.close(1001, "the node stops");
   }
 
+  /** Frames that only wait for the next turn are still delivered. */
   ended(): void {
-    this.flush();
-    this.stream.end();
-    this.closed();
+    this.hasPeerEnded = true;
+    if (!this.pausedBy.has(this.slice)) this.end();
   }
 
   closed(): void {
     if (this.isClosed) return;
     this.isClosed = true;
+    this.input.skip();
+    this.payload.skip();
+    this.fragments = null;
+    this.stream.inputBudget.release(this);
     this.receiver.close();
   }
 
@@ -139,12 +156,18 @@ export class WebSocketStream implements ServerWebSocket, SwitchedProtocol {
     return true;
   }
 
+  private end(): void {
+    this.flush();
+    this.stream.end();
+    this.closed();
+  }
+
   private isBlocked(): boolean {
     return this.pausedBy.size > 0 || this.stream.bufferedBytes > backlogBytesMax;
   }
 
   private readFrames(): void {
-    const { input, payload } = this;
+    const { input, payload, slice } = this;
     while (!this.isClosed && !this.isBlocked()) {
       const frame = (this.frame ??= this.readHeader());
       if (frame === null) break;
@@ -156,12 +179,24 @@ export class WebSocketStream implements ServerWebSocket, SwitchedProtocol {
       const bytes = view.length * 2 < view.buffer.byteLength ? new Uint8Array(view) : view;
       unmask(bytes, frame.mask);
       this.onFrame(frame, bytes);
+      if (input.length > 0 && slice.isSpent()) {
+        this.pause(slice);
+        slice.defer(() => this.resume(slice));
+      }
     }
-    this.stream.setIncompleteBytes(payload.length + (this.fragments?.length ?? 0));
+    if (this.hasPeerEnded) this.ended();
+    this.charge();
     if (this.isSocketPaused === this.isBlocked()) return;
     this.isSocketPaused = !this.isSocketPaused;
     if (this.isSocketPaused) this.stream.pause();
     else this.stream.resume();
+  }
+
+  private charge(): void {
+    const { inputBudget } = this.stream;
+    const bytes = this.input.length + this.payload.length + (this.fragments?.length ?? 0);
+    if (this.isClosed || (bytes === 0 && this.frame === null && this.fragments === null)) inputBudget.release(this);
+    else inputBudget.hold(this, bytes, this.isBlocked() ? "queued" : "incomplete");
   }
 
   private post(opcode: number, payload: Uint8Array): void {
@@ -187,6 +222,7 @@ export class WebSocketStream implements ServerWebSocket, SwitchedProtocol {
         this.close(closeCodeFor(payload), "");
         return;
       default: {
+        if (isLast) this.stream.inputBudget.release(this);
         if (isLast && this.fragments === null) return this.receiver.message(payload);
         const fragments = this.fragments ?? new InputBuffer();
         fragments.push(payload);

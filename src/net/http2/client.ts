@@ -142,7 +142,7 @@ export class GrpcClient {
   open(path: string, listener: CallListener): OpenCall {
     const id = this.nextStream;
     this.nextStream += 2;
-    const reader = new MessageReader(messageBytesMax, { bytesLeft: Infinity });
+    const reader = new MessageReader(messageBytesMax);
     const call: Call = { listener, reader, windowBytes: this.serverWindowBytes, receivedBytes: 0, queue: [] };
     if (this.failure !== null) queueMicrotask(() => listener.ended(this.failure));
     else {

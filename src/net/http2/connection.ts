@@ -3,6 +3,7 @@ import { reportInternalError } from "../http/failure_boundary.ts";
 import { ByteWriter } from "../../lib/byte_writer.ts";
 import type { ConnectionTimeouts } from "../http/limits.ts";
 import type { ByteStream } from "../http/stream.ts";
+import { TimeSlice } from "../http/time_slice.ts";
 import type { SwitchedProtocol } from "../http/types.ts";
 import { checkFrame, readSettings, unpadded } from "./frame_checks.ts";
 import {
@@ -22,6 +23,7 @@ import {
   writeFrameHeader,
 } from "./frames.ts";
 import { checkPriority, HeaderBlocks } from "./header_blocks.ts";
+import { openBytesOf, OpenStreams } from "./open_streams.ts";
 import { checkRequestFields, isRegularField } from "./request_fields.ts";
 import { ResponsePacer } from "./response_pacer.ts";
 import type { HeaderField } from "./static_table.ts";
@@ -57,6 +59,10 @@ export class Http2Connection implements SwitchedProtocol, StreamPort {
   owesTableUpdate = false;
   readonly output = new ByteWriter(512);
   readonly pacer = new ResponsePacer();
+  readonly open: OpenStreams;
+  private readonly slice: TimeSlice;
+  /** Whether received frames wait for the next turn. The socket is paused meanwhile. */
+  private hasYielded = false;
   private readonly frames = new FrameReader();
   private readonly headers: HeaderBlocks;
   private readonly streams = new Map<number, Http2Stream>();
@@ -93,7 +99,10 @@ export class Http2Connection implements SwitchedProtocol, StreamPort {
     private readonly socket: ByteStream,
     private readonly handler: Http2Handler,
     readonly limits: Http2Limits,
+    streamBudget = { bytesLeft: Infinity },
   ) {
+    this.open = new OpenStreams(streamBudget);
+    this.slice = TimeSlice.of(socket.client);
     this.headers = new HeaderBlocks(limits.headerBytesMax);
   }
 
@@ -114,16 +123,7 @@ export class Http2Connection implements SwitchedProtocol, StreamPort {
     if (this.state === "closed") return;
     this.heard = true;
     this.frames.push(bytes);
-    try {
-      if (this.state === "preface" && !this.greet()) return;
-      for (let frame = this.frames.next(); frame !== null && this.isOpen(); frame = this.frames.next())
-        this.take(frame);
-      this.applySettings();
-    } catch (error) {
-      if (!(error instanceof Http2Error)) throw error;
-      this.goAway(error.code);
-      this.ended();
-    }
+    if (!this.hasYielded) this.readFrames();
   }
 
   drained(): void {
@@ -156,6 +156,7 @@ export class Http2Connection implements SwitchedProtocol, StreamPort {
   /** Resets streams whose client has not read the response, or not finished an answered request, for too long. */
   sweep(now: number, { stallMs }: ConnectionTimeouts): void {
     for (const stream of this.streams.values()) {
+      if (!stream.hasRequest && !stream.isFinished) stream.receiver?.stillIncomplete?.();
       const isInLine = this.hasProgressed && stream.windowBytes > 0;
       const isStalled = stream.isFinished || (stream.unreadBytes > 0 && !isInLine);
       stream.stalledSince = isStalled ? (stream.stalledSince ?? now) : null;
@@ -221,6 +222,41 @@ export class Http2Connection implements SwitchedProtocol, StreamPort {
     this.recentlyReset.add(stream);
     this.control({ type: frameTypes.reset, flags: 0, stream, payload: Uint8Array.of(0, 0, 0, code) });
     this.cancel(this.streams.get(stream));
+  }
+
+  private readFrames(): void {
+    const { frames } = this;
+    try {
+      if (this.state === "preface" && !this.greet()) return;
+      for (let frame = frames.next(); frame !== null && this.isOpen(); frame = frames.next()) {
+        this.take(frame);
+        this.hasYielded = frames.hasInput && this.slice.isSpent();
+        if (this.hasYielded) break;
+      }
+      this.applySettings();
+    } catch (error) {
+      if (!(error instanceof Http2Error)) throw error;
+      this.goAway(error.code);
+      return this.ended();
+    }
+    if (!this.hasYielded) return;
+    this.socket.pause();
+    this.slice.defer(this.continueReading);
+  }
+
+  private readonly continueReading = (): void => {
+    this.hasYielded = false;
+    try {
+      if (this.isOpen()) this.readFrames();
+    } catch (error) {
+      reportInternalError("connection", error);
+      this.socket.destroy();
+    }
+    if (this.isReading()) this.socket.resume();
+  };
+
+  private isReading(): boolean {
+    return this.isOpen() && !this.hasYielded;
   }
 
   private isOpen(): boolean {
@@ -329,7 +365,10 @@ export class Http2Connection implements SwitchedProtocol, StreamPort {
     if (fields !== this.checkedFields) this.checkResult = checkRequestFields(fields);
     this.checkedFields = fields;
     if (this.checkResult === "malformed") return this.reset(id, errorCodes.protocol);
+    const openBytes = openBytesOf(fields);
+    if (!this.open.add(openBytes)) return this.reset(id, errorCodes.refused);
     const stream = new Http2Stream(id, this, this.appliedWindowBytes);
+    stream.openBytes = openBytes;
     this.streams.set(id, stream);
     stream.missingBytes = this.checkResult;
     stream.hasRequest = this.headers.endsStream;

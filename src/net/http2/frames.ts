@@ -85,6 +85,11 @@ export class FrameReader {
   /** The start of a frame whose end has not arrived. */
   private readonly partial = new InputBuffer();
 
+  /** Whether bytes follow the last frame that was returned. */
+  get hasInput(): boolean {
+    return this.input.length > this.at;
+  }
+
   /** Takes ownership of `bytes`. */
   push(bytes: Uint8Array): void {
     this.input.skip(this.at);

@@ -1,7 +1,9 @@
 /** An HTTP/2 request that is not gRPC, served by the same handler as HTTP/1.1. */
 import { RequestBody } from "../http/body.ts";
+import type { ClientConnection } from "../http/client_connection.ts";
 import { reportInternalError } from "../http/failure_boundary.ts";
 import { BadRequest, RequestHeaders } from "../http/head.ts";
+import type { InputBudget, InputHolder } from "../http/input_budget.ts";
 import { bodyBytesOf, internalErrorResponse, reportBodyError, ServerResponse } from "../http/response.ts";
 import type { ServerRequest } from "../http/types.ts";
 import { errorCodes } from "./frames.ts";
@@ -12,7 +14,15 @@ import type { AnswerStream, RequestReceiver } from "./types.ts";
 
 export type Fetch = (request: ServerRequest) => Promise<ServerResponse>;
 
-export class PlainRequest implements RequestReceiver {
+interface PlainOptions {
+  readonly fetch: Fetch;
+  readonly isPaced?: (path: string) => boolean;
+  /** For the part of the body that the handler has not read. */
+  readonly budget: InputBudget;
+}
+
+export class PlainRequest implements RequestReceiver, InputHolder {
+  private readonly budget: InputBudget;
   private readonly body: RequestBody;
   private isHandlerRunning = false;
   private isCancelled = false;
@@ -22,15 +32,19 @@ export class PlainRequest implements RequestReceiver {
   constructor(
     private readonly stream: AnswerStream,
     private readonly fields: readonly HeaderField[],
-    { fetch, isPaced }: { readonly fetch: Fetch; readonly isPaced?: (path: string) => boolean },
+    { fetch, isPaced, budget }: PlainOptions,
   ) {
+    this.budget = budget;
     stream.drainsRequest = true;
     this.body = new RequestBody(Infinity, {
       wanted: () => {
         if (this.field("expect").toLowerCase() === "100-continue") stream.begin(headerBlock(100, {}));
       },
       pause: () => stream.pause(),
-      resume: () => stream.resume(),
+      resume: () => {
+        budget.release(this);
+        stream.resume();
+      },
     });
     const start = (): void => {
       stream.resume();
@@ -44,8 +58,18 @@ export class PlainRequest implements RequestReceiver {
     else start();
   }
 
+  get client(): ClientConnection {
+    return this.stream.client;
+  }
+
   data(bytes: Uint8Array, isLast: boolean): void {
-    this.body.push(bytes, isLast);
+    this.body.push(new Uint8Array(bytes), isLast); // a view would keep the whole chunk of input alive
+    if (this.body.waitingBytes > 0) this.budget.hold(this, this.body.waitingBytes, "queued");
+  }
+
+  drop(): void {
+    this.body.abandon();
+    this.stream.reset(errorCodes.calm);
   }
 
   drained(): void {

@@ -12,6 +12,10 @@ export interface Http2Options extends Omit<GrpcOptions, "other"> {
 
 /** Returns the `http2` option of an HTTP server. */
 export function serveHttp2(options: Http2Options): NonNullable<ServeOptions["http2"]> {
-  const handler = new GrpcHandler({ ...options, other: (stream, fields) => new PlainRequest(stream, fields, options) });
-  return (stream) => new Http2Connection(stream, handler, options.limits);
+  const handler: GrpcHandler = new GrpcHandler({
+    ...options,
+    other: (stream, fields) => new PlainRequest(stream, fields, { ...options, budget: handler.budget }),
+  });
+  const streamBudget = { bytesLeft: 2 * options.receivingBytesMax };
+  return (stream) => new Http2Connection(stream, handler, options.limits, streamBudget);
 }

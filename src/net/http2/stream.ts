@@ -6,11 +6,14 @@ import { reportInternalError } from "../http/failure_boundary.ts";
 import { backlogBytesMax } from "../http/limits.ts";
 import type { AnswerFrames } from "./answer_frames.ts";
 import { errorCodes, frameBytesMax, frameFlags, frameTypes, writeFrameHeader } from "./frames.ts";
+import type { OpenStreams } from "./open_streams.ts";
 import type { ResponsePacer } from "./response_pacer.ts";
 import type { AnswerStream, RequestReceiver } from "./types.ts";
 
 /** Data that all streams of a connection may hold. A stream that adds to it beyond this size is reset. */
 const heldBytesMax = 512 * 1024 * 1024;
+/** While a connection holds more than this, each of its streams with unread output counts as backlogged. */
+const connectionBacklogBytesMax = 16 * 1024 * 1024;
 /** The memory that a queued buffer takes in addition to its content. */
 const bufferOverheadBytes = 128;
 /** HPACK's instruction to shrink the dynamic table to zero. Our encoder never uses that table. */
@@ -20,12 +23,13 @@ const emptyTable = Uint8Array.of(0x20);
 export interface StreamPort {
   /** The connection's send window. */
   windowBytes: number;
-  /** Queued response data, and request data that arrived for paused streams. */
+  /** Queued response data. */
   heldBytes: number;
   /** Whether the next header block must acknowledge a new table size (RFC 9113 §4.3.1). */
   owesTableUpdate: boolean;
   readonly limits: { readonly streamWindowBytes: number };
   readonly pacer: ResponsePacer;
+  readonly open: OpenStreams;
   readonly client: ClientConnection;
   /** Whether the socket has too much unsent output to accept data. */
   readonly isFull: boolean;
@@ -52,6 +56,8 @@ export class Http2Stream implements AnswerStream {
   isAbandoned = false;
   drainsRequest = false;
   chargedBytes = 0;
+  /** The memory that the open stream and its request headers take. */
+  openBytes = 0;
   unreadBytes = 0;
   /** What is left of the declared content length. Null if none was declared. */
   missingBytes: number | null = null;
@@ -59,8 +65,7 @@ export class Http2Stream implements AnswerStream {
   stalledSince: number | null = null;
   /** Received bytes for which the window has not been extended yet. */
   private receivedBytes = 0;
-  /** Bytes received since the receiver paused the stream. Null unless paused. */
-  private pausedBytes: number | null = null;
+  private isPaused = false;
   private queue: RingQueue<Uint8Array> | null = null;
   /** The part of the first queued buffer that was sent. */
   private sentBytes = 0;
@@ -79,6 +84,10 @@ export class Http2Stream implements AnswerStream {
     return this.port.client;
   }
 
+  get isBacklogged(): boolean {
+    return this.unreadBytes > (this.port.heldBytes > connectionBacklogBytesMax ? 0 : backlogBytesMax);
+  }
+
   /** Delivers request data. `frameBytes` includes the padding, which counts for flow control. */
   receive(data: Uint8Array, frameBytes: number, isLast: boolean): void {
     this.receivedBytes += frameBytes;
@@ -86,10 +95,6 @@ export class Http2Stream implements AnswerStream {
     if (this.missingBytes !== null) {
       this.missingBytes -= data.length;
       if (this.missingBytes < 0 || (isLast && this.missingBytes > 0)) return this.reset(errorCodes.protocol);
-    }
-    if (this.pausedBytes !== null) {
-      if (!this.hold(data.length)) return;
-      this.pausedBytes += data.length;
     }
     this.hasRequest = isLast;
     this.maybeGrant();
@@ -102,12 +107,11 @@ export class Http2Stream implements AnswerStream {
   }
 
   pause(): void {
-    this.pausedBytes ??= 0;
+    this.isPaused = true;
   }
 
   resume(): void {
-    this.port.heldBytes -= this.pausedBytes ?? 0;
-    this.pausedBytes = null;
+    this.isPaused = false;
     this.maybeGrant();
   }
 
@@ -208,8 +212,7 @@ export class Http2Stream implements AnswerStream {
   }
 
   private hold(bytes: number): boolean {
-    const hasRoom =
-      this.port.heldBytes < heldBytesMax || this.unreadBytes + (this.pausedBytes ?? 0) + bytes <= frameBytesMax;
+    const hasRoom = this.port.heldBytes < heldBytesMax || this.unreadBytes + bytes <= frameBytesMax;
     if (hasRoom) this.port.heldBytes += bytes;
     else this.reset(errorCodes.calm);
     return hasRoom;
@@ -217,7 +220,7 @@ export class Http2Stream implements AnswerStream {
 
   /** A client that does not read its responses gets no window for further requests. */
   private maybeGrant(): void {
-    if (this.hasRequest || this.isAbandoned || this.pausedBytes !== null || this.unreadBytes > backlogBytesMax) return;
+    if (this.hasRequest || this.isAbandoned || this.isPaused || this.isBacklogged) return;
     if (this.receivedBytes * 2 <= this.port.limits.streamWindowBytes) return;
     this.port.grant(this.id, this.receivedBytes);
     this.receivedBytes = 0;
@@ -236,6 +239,7 @@ export class Http2Stream implements AnswerStream {
   private close(): void {
     this.isFinished = true;
     this.resume();
+    this.port.open.delete(this.openBytes);
     this.receiver?.closed?.();
     this.port.pacer.delete(this);
     this.port.finished(this);

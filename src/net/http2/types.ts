@@ -21,6 +21,8 @@ export interface RequestReceiver {
   cancelled(): boolean;
   /** The response has ended, in whatever way. No more data is delivered. */
   closed?(): void;
+  /** Called periodically until the client has ended its request. */
+  stillIncomplete?(): void;
 }
 
 /** The response to one request. Its methods do nothing after it has ended. */
@@ -28,6 +30,8 @@ export interface AnswerStream {
   readonly client: ClientConnection;
   /** The output that was written but not yet sent. Bytes. */
   readonly unreadBytes: number;
+  /** Whether the stream should take no further request until it has drained. */
+  readonly isBacklogged: boolean;
   /** Sends a header block. Must be called first. */
   begin(headers: Uint8Array): void;
   /** Sends a part of the body under flow control. The caller must not modify `bytes` afterwards. */

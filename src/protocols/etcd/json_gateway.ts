@@ -3,6 +3,7 @@ import type { Caller } from "../../service/access/caller.ts";
 import type { ServiceContext } from "../../service/context.ts";
 import { reportInternalError } from "../../net/http/failure_boundary.ts";
 import { BadRequest } from "../../net/http/head.ts";
+import type { InputBudget } from "../../net/http/input_budget.ts";
 import { ServerResponse } from "../../net/http/response.ts";
 import type { ServerRequest } from "../../net/http/types.ts";
 import { grpcCodes, type GrpcStatus } from "../../net/http2/mod.ts";
@@ -10,7 +11,7 @@ import type { ProaError } from "../../lib/errors.ts";
 import type { Clock } from "../../node/mod.ts";
 import { statusOfError } from "./errors.ts";
 import { httpStatusOf } from "./http_status.ts";
-import { JsonStream, splitObjects } from "./json_stream.ts";
+import { JsonStream } from "./json_stream.ts";
 import { lateAnswer } from "./late_answer.ts";
 import { JsonMessageError, jsonOfMessage, parseMessage } from "./proto/json.ts";
 import { fieldsMaxOf } from "./request_size.ts";
@@ -36,17 +37,17 @@ export type ReceiveBody = (request: ServerRequest) => Promise<Uint8Array>;
 
 export class JsonGateway {
   private readonly rpcs = new Map<string, Rpc>();
-  private readonly budget: { bytesLeft: number };
+  private readonly budget: InputBudget;
   private readonly clock: Clock;
 
   constructor(
     rpcs: readonly Rpc[],
     private readonly receive: ReceiveBody,
     private readonly contextOf: ContextOf,
-    { clock, limits }: ServiceContext,
+    { clock, bodies }: ServiceContext,
   ) {
     this.clock = clock;
-    this.budget = { bytesLeft: limits.receivingBytesMax };
+    this.budget = bodies.budget;
     for (const rpc of rpcs) for (const path of rpc.http) this.rpcs.set(path, rpc);
   }
 
@@ -83,18 +84,13 @@ export class JsonGateway {
   }
 
   private async stream(rpc: StreamRpc, request: ServerRequest, call: StreamCall): Promise<ServerResponse> {
-    const objects = splitObjects(request.body, this.budget);
-    const messages = (async function* () {
-      for await (const bytes of objects)
-        yield parseMessage(rpc.request, bytes, fieldsMaxOf(rpc.request, call.context.settings));
-    })();
-    const first = await messages.next(); // a malformed first message fails like a unary call
-    const stream = new JsonStream(rpc);
-    stream.run(call, first.value ?? null, messages).catch((error: unknown) => {
+    const stream = new JsonStream(rpc, request, this.budget);
+    const hasFirst = await stream.firstRequest(call); // a malformed first message fails like a unary call
+    stream.run(call).catch((error: unknown) => {
       stream.end(statusOf(error, call.context.user));
       stream.cancel();
     });
-    const waitMs = first.done === true || rpc.path.endsWith("/Observe") ? quietStreamMs : firstMessageMs;
+    const waitMs = !hasFirst || rpc.path.endsWith("/Observe") ? quietStreamMs : firstMessageMs;
     const cancelTimer = this.clock.at(this.clock.now() + waitMs, () => stream.begin());
     const status = await stream.status;
     cancelTimer();

@@ -1,67 +1,93 @@
 /** A streaming call of the JSON gateway: concatenated JSON objects in, one line for each message out. */
+import { RingQueue } from "../../lib/ring_queue.ts";
+import type { ClientConnection } from "../../net/http/client_connection.ts";
+import { contained } from "../../net/http/failure_boundary.ts";
 import { reasons } from "../../net/http/head.ts";
-import { InputBuffer } from "../../net/http/input_buffer.ts";
+import type { InputBudget, InputHolder } from "../../net/http/input_budget.ts";
 import { backlogBytesMax } from "../../net/http/limits.ts";
+import { TimeSlice } from "../../net/http/time_slice.ts";
+import type { ServerRequest } from "../../net/http/types.ts";
 import type { GrpcStatus } from "../../net/http2/mod.ts";
 import { etcdError } from "./errors.ts";
 import { httpStatusOf } from "./http_status.ts";
-import { JsonMessageError, jsonOfMessage } from "./proto/json.ts";
+import { JsonRequests } from "./json_requests.ts";
+import { jsonOfMessage, parseMessage } from "./proto/json.ts";
+import { fieldsMaxOf } from "./request_size.ts";
 import type { Sink, StreamReceiver, StreamRpc } from "./rpc.ts";
 
-const messageBytesMax = 1024 * 1024;
-const [quote, backslash, openBrace, closeBrace] = Buffer.from('"\\{}');
+/** The memory that a queued line takes in addition to its content. */
+const lineOverheadBytes = 128;
 
 type Message = Record<string, unknown>;
+type StreamCall = Parameters<StreamRpc["open"]>[0];
 
-export class JsonStream implements Sink<Message> {
+export class JsonStream implements Sink<Message>, InputHolder {
   readonly body: ReadableStream<Uint8Array>;
+  readonly client: ClientConnection;
   private readonly first = Promise.withResolvers<number>();
   /** The HTTP status. As in etcd, it is that of the error if the call fails before its first message. */
   readonly status = this.first.promise;
-  private controller: ReadableStreamDefaultController<Uint8Array> | null = null;
+  unreadBytes = 0;
+  /** Each line is a chunk of the response, because some clients parse one chunk at a time. */
+  private readonly lines = new RingQueue<Uint8Array>();
+  private isOver = false;
   private receiver: StreamReceiver<Message> | null = null;
-  private wake: (() => void) | null = null;
+  private readonly requests: JsonRequests;
   private pauses = 0;
+  private wakeReceiver: (() => void) | null = null;
+  private wakeSender: (() => void) | null = null;
 
-  constructor(private readonly rpc: StreamRpc) {
+  constructor(
+    private readonly rpc: StreamRpc,
+    request: Pick<ServerRequest, "body" | "client">,
+    /** For the waiting requests and the unread responses. */
+    private readonly budget: InputBudget,
+  ) {
+    this.client = request.client;
+    this.requests = new JsonRequests(request, budget, () => this.wakeReceiver?.());
     this.body = new ReadableStream<Uint8Array>(
       {
-        start: (controller) => void (this.controller = controller),
-        pull: () => {
-          this.wake?.();
-          this.receiver?.drained?.();
+        pull: async (controller) => {
+          while (this.lines.length === 0 && !this.isOver) await new Promise<void>((wake) => (this.wakeSender = wake));
+          if (this.lines.length === 0) controller.close();
+          else controller.enqueue(this.takeLine());
         },
         cancel: () => {
-          this.controller = null;
+          this.isOver = true;
+          this.wakeSender = null; // a cancelled stream must not be closed
+          this.discardLines();
           this.cancel();
         },
       },
-      { highWaterMark: backlogBytesMax, size: (chunk) => chunk?.length ?? 0 },
+      { highWaterMark: 0 },
     );
   }
 
-  get unreadBytes(): number {
-    return backlogBytesMax - (this.controller?.desiredSize ?? backlogBytesMax);
+  /** Resolves with whether the stream has a first request. Rejects if that request is malformed or late. */
+  async firstRequest(call: StreamCall): Promise<boolean> {
+    try {
+      const hasFirst = await this.requests.arrival();
+      if (hasFirst) this.parse(call, this.requests.peek());
+      return hasFirst;
+    } catch (error) {
+      this.requests.close();
+      throw error;
+    }
   }
 
-  /** Opens the call and passes it the requests, waiting while it is paused or the client has a backlog. */
-  async run(
-    call: Parameters<StreamRpc["open"]>[0],
-    first: Message | null,
-    rest: AsyncGenerator<Message, void>,
-  ): Promise<void> {
-    try {
-      const receiver = (this.receiver = this.rpc.open(call, this));
-      for (let message = first; message !== null; message = (await rest.next()).value ?? null) {
-        while (this.isBlocked) await this.change();
-        if (this.controller === null) return;
-        receiver.message(message);
-      }
-      while (this.isBlocked) await this.change();
-      if (this.controller !== null) receiver.ended();
-    } finally {
-      await rest.return(); // releases its share of the budget
+  /** Opens the call and passes it the requests, waiting while it is blocked or the time slice is spent. */
+  async run(call: StreamCall): Promise<void> {
+    const { requests } = this;
+    const receiver = (this.receiver = this.rpc.open(call, this));
+    const slice = TimeSlice.of(this.client);
+    for (let hasMessage = true; hasMessage;) {
+      hasMessage = await requests.arrival();
+      while (requests.isOpen && (this.isBlocked || slice.isSpent()))
+        await (this.isBlocked ? new Promise<void>((wake) => (this.wakeReceiver = wake)) : slice.next());
+      if (this.isOver) return;
+      if (hasMessage) receiver.message(this.parse(call, requests.take()));
     }
+    receiver.ended();
   }
 
   pause(): void {
@@ -69,7 +95,7 @@ export class JsonStream implements Sink<Message> {
   }
 
   resume(): void {
-    if (--this.pauses === 0) this.wake?.();
+    if (--this.pauses === 0) this.wakeReceiver?.();
   }
 
   /** Starts the response with status 200, unless it has started. */
@@ -78,11 +104,14 @@ export class JsonStream implements Sink<Message> {
   }
 
   send(message: Message): void {
+    if (this.isOver) return;
     this.begin();
     this.write({ result: jsonOfMessage(this.rpc.response, message) });
+    this.charge();
   }
 
   end(status?: GrpcStatus): void {
+    if (this.isOver) return;
     const code = status === undefined ? 200 : httpStatusOf(status.code);
     this.first.resolve(code);
     if (status !== undefined)
@@ -96,9 +125,9 @@ export class JsonStream implements Sink<Message> {
           http_status: reasons[code],
         },
       });
-    this.controller?.close();
-    this.controller = null;
-    this.wake?.();
+    this.isOver = true;
+    this.wakeSender?.();
+    this.requests.close();
   }
 
   /** Stops the call's handler. */
@@ -106,49 +135,51 @@ export class JsonStream implements Sink<Message> {
     const { receiver } = this;
     this.receiver = null;
     receiver?.cancelled();
-    this.wake?.();
+    this.requests.close();
+  }
+
+  /** The client gets an error in place of its unread responses. */
+  drop(): void {
+    this.discardLines();
+    this.isOver = false; // a call that has ended must not look complete either
+    this.end(etcdError("tooManyRequests"));
+    queueMicrotask(contained(() => this.cancel())); // the handler may be sending
+  }
+
+  private parse({ context }: StreamCall, bytes: Uint8Array): Message {
+    return parseMessage(this.rpc.request, bytes, fieldsMaxOf(this.rpc.request, context.settings));
   }
 
   private get isBlocked(): boolean {
-    return this.controller !== null && (this.pauses > 0 || this.unreadBytes > backlogBytesMax);
+    return this.pauses > 0 || this.unreadBytes > backlogBytesMax;
   }
 
-  private change(): Promise<void> {
-    return new Promise((resolve) => (this.wake = resolve));
+  private write(message: unknown): void {
+    const line = Buffer.from(`${JSON.stringify(message)}\n`);
+    this.lines.push(line);
+    this.unreadBytes += line.length;
+    this.wakeSender?.();
   }
 
-  private write(line: unknown): void {
-    this.controller?.enqueue(Buffer.from(`${JSON.stringify(line)}\n`));
+  private takeLine(): Uint8Array {
+    const line = this.lines.shift() ?? new Uint8Array(0);
+    this.unreadBytes -= line.length;
+    this.budget.release(this); // reading counts as progress
+    this.charge();
+    if (!this.isBlocked) this.wakeReceiver?.();
+    if (!this.isOver) this.receiver?.drained?.();
+    return line;
   }
-}
 
-/** Splits a body into top-level JSON objects, scanning each byte once. Incomplete objects are charged to `budget`. */
-export async function* splitObjects(
-  body: AsyncIterable<Uint8Array> | null,
-  budget: { bytesLeft: number },
-): AsyncGenerator<Uint8Array> {
-  const input = new InputBuffer();
-  let [at, depth, isInString] = [0, 0, false];
-  try {
-    for await (const chunk of body ?? []) {
-      input.push(chunk);
-      budget.bytesLeft -= chunk.length;
-      while (at < input.length) {
-        const byte = input.bytes[at++];
-        if (at > messageBytesMax) throw new JsonMessageError("a message of the stream is too long");
-        if (byte === quote) isInString = !isInString;
-        else if (isInString) at += byte === backslash ? 1 : 0;
-        else if (byte === openBrace) depth++;
-        else if (byte === closeBrace && --depth <= 0) {
-          budget.bytesLeft += at;
-          yield input.take(at);
-          at = 0;
-        }
-      }
-      if (budget.bytesLeft < 0 && input.length > "\r\n".length) throw etcdError("tooManyRequests");
-    }
-    if (input.bytes.some((byte) => byte > 0x20)) throw new JsonMessageError("unexpected EOF");
-  } finally {
-    budget.bytesLeft += input.length;
+  /** The charge is capped, so that one large response does not exceed a small budget. */
+  private charge(): void {
+    const bytes = Math.min(this.unreadBytes + this.lines.length * lineOverheadBytes, this.budget.bytesMax / 4);
+    if (bytes > 0) this.budget.hold(this, bytes, "queued");
+  }
+
+  private discardLines(): void {
+    this.lines.clear();
+    this.unreadBytes = 0;
+    this.budget.release(this);
   }
 }

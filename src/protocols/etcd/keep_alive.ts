@@ -6,7 +6,7 @@ import { detach } from "../../net/http/failure_boundary.ts";
 import { ProaError } from "../../lib/errors.ts";
 import { readGranted, writeLease, readResult } from "../../wire/mod.ts";
 import { type EtcdContext, headerOf } from "./context.ts";
-import { etcdError, statusOfFailure } from "./errors.ts";
+import { statusOfFailure } from "./errors.ts";
 import { leaseOf } from "./key_values.ts";
 import { keepKnown } from "./permission.ts";
 import type { Id, MessageOf } from "./proto/schema.ts";
@@ -15,14 +15,20 @@ import { done, written } from "./commands.ts";
 import { writeMessage, writeVarint } from "./proto/binary.ts";
 import { LeaseKeepAliveResponse } from "./proto/cluster_messages.ts";
 
-/** Clients repeat unanswered renewals, so during an election several may wait for each lease. */
-const waitingMax = 500_000;
+/**
+ * The unanswered renewals at which a stream is paused, and a lower number that applies while all streams together are
+ * above their limit. Clients repeat unanswered renewals, so during an election several may wait for each lease.
+ */
+const unansweredMax = { stream: 65_536, streamUnderLoad: 16, allStreams: 500_000 };
+let unansweredOfAllStreams = 0;
 /** Bounds the time for which one batch occupies the event loop. */
 const batchMax = 8192;
 const renewalsPerRequest = 1024;
 
 export class KeepAlive implements StreamReceiver<{ readonly ID: Id }> {
   private readonly waiting: Id[] = [];
+  private unanswered = 0;
+  private isPaused = false;
   private isRunning = false;
   private isHalfClosed = false;
   private isClosed = false;
@@ -34,7 +40,8 @@ export class KeepAlive implements StreamReceiver<{ readonly ID: Id }> {
 
   message({ ID }: { readonly ID: Id }): void {
     if (this.isClosed) return;
-    if (this.waiting.push(ID) > waitingMax) return this.fail(etcdError("tooManyRequests"));
+    this.waiting.push(ID);
+    this.count(1);
     if (this.isRunning) return;
     this.isRunning = true;
     // The microtask runs after the other messages of the same packet were received.
@@ -48,11 +55,25 @@ export class KeepAlive implements StreamReceiver<{ readonly ID: Id }> {
 
   cancelled(): void {
     this.isClosed = true;
-    this.waiting.length = 0;
+    this.count(-this.waiting.splice(0).length);
+  }
+
+  private count(change: number): void {
+    this.unanswered += change;
+    unansweredOfAllStreams += change;
+    const { stream, streamUnderLoad, allStreams } = unansweredMax;
+    const isFull = this.unanswered >= (unansweredOfAllStreams > allStreams ? streamUnderLoad : stream);
+    if (isFull === this.isPaused) return;
+    this.isPaused = isFull;
+    if (isFull) this.sink.pause();
+    else this.sink.resume();
   }
 
   private async run(): Promise<void> {
-    while (this.waiting.length > 0) await this.answer(this.waiting.splice(0));
+    while (this.waiting.length > 0) {
+      const requested = this.waiting.splice(0);
+      await this.answer(requested).finally(() => this.count(-requested.length));
+    }
     this.isRunning = false;
     if (this.isHalfClosed && !this.isClosed) this.sink.end();
   }

@@ -13,7 +13,7 @@ import {
   type UnaryGrpcCall,
 } from "../../net/http2/mod.ts";
 import type { EtcdContext } from "./context.ts";
-import { statusOfError } from "./errors.ts";
+import { etcdError, statusOfError } from "./errors.ts";
 import { decodeMessage, writeMessage } from "./proto/binary.ts";
 import type { Fields, MessageOf, MessageType } from "./proto/schema.ts";
 import { written } from "./commands.ts";
@@ -129,7 +129,51 @@ export function streaming<Q extends Fields, S extends Fields>(
   ) => StreamReceiver<MessageOf<MessageType<Q>>>,
 ): StreamRpc {
   const [path, ...http] = paths;
-  return { kind: "stream", path, http, request, response, open: open };
+  const rpc: StreamRpc = { kind: "stream", path, http, request, response, open: open };
+  return serverStreams.test(path) ? { ...rpc, open: (call, sink) => openServerStream(rpc, call, sink) } : rpc;
+}
+
+/** The calls that have one request and many responses. */
+const serverStreams = /\/(Observe|Snapshot)$/;
+
+/** Ignores requests after the first, each of which would start the work again, and drops a client that lags far behind. */
+function openServerStream(
+  rpc: StreamRpc,
+  ...[call, sink]: Parameters<StreamRpc["open"]>
+): ReturnType<StreamRpc["open"]> {
+  const { unreadBytesMax } = call.context.service.limits;
+  const receiver = rpc.open(call, {
+    ...passingOn(sink),
+    send(message) {
+      if (sink.unreadBytes <= unreadBytesMax) return sink.send(message);
+      receiver.cancelled();
+      sink.end(etcdError("tooManyRequests"));
+    },
+    get unreadBytes() {
+      return sink.unreadBytes;
+    },
+  });
+  let hasRequest = false;
+  return {
+    message(request) {
+      if (!hasRequest) receiver.message(request);
+      hasRequest = true;
+    },
+    ended: () => receiver.ended(),
+    drained: () => receiver.drained?.(),
+    cancelled: () => receiver.cancelled(),
+  };
+}
+
+/** The methods of `sink`, for a sink that replaces some of them. */
+function passingOn<S>(sink: Sink<S>): Omit<Sink<S>, "unreadBytes"> {
+  return {
+    send: (message) => sink.send(message),
+    ...(sink.sendEncoded && { sendEncoded: sink.sendEncoded }),
+    end: (status) => sink.end(status),
+    pause: () => sink.pause(),
+    resume: () => sink.resume(),
+  };
 }
 
 /** Resolves the context of a call from its credentials and metadata. */
@@ -251,14 +295,11 @@ export function openObserved(
     isOpen = false;
   };
   const receiver = rpc.open(call, {
-    send: (message) => sink.send(message),
-    ...(sink.sendEncoded && { sendEncoded: sink.sendEncoded }),
+    ...passingOn(sink),
     end(status) {
       end(status?.code ?? grpcCodes.ok);
       sink.end(status);
     },
-    pause: () => sink.pause(),
-    resume: () => sink.resume(),
     get unreadBytes() {
       return sink.unreadBytes;
     },

@@ -50,8 +50,6 @@ class WatchStream implements StreamReceiver<Request>, WatchOwner {
   private progressWanted: number | null = null;
   private cancelProgressWait: (() => void) | null = null;
   private cancelProgressTimer: (() => void) | null = null;
-  /** The last of the requests that wait for an asynchronous check. Null until a request needs one. */
-  private checked: Promise<void> | null = null;
 
   constructor(
     readonly context: EtcdContext,
@@ -64,10 +62,12 @@ class WatchStream implements StreamReceiver<Request>, WatchOwner {
 
   message(request: Request): void {
     const { access, node, group } = this.context.service;
-    if (this.checked === null && !access.rules.enabled && node.hosts(group)) return this.handle(request);
-    this.checked = (this.checked ?? Promise.resolve())
-      .then(() => this.checkAndHandle(request))
-      .catch((error: unknown) => this.fail(error));
+    if (!access.rules.enabled && node.hosts(group)) return this.handle(request);
+    this.sink.pause(); // the next request waits for the check of this request
+    this.checkAndHandle(request).then(
+      () => this.sink.resume(),
+      (error: unknown) => this.fail(error),
+    );
   }
 
   ended(): void {

@@ -1,0 +1,127 @@
+/** A streaming gRPC call, which hands its messages to its method one at a time. */
+import type { DropReason, InputBudget, InputHolder } from "../http/input_budget.ts";
+import { TimeSlice } from "../http/time_slice.ts";
+import { Call, dropStatuses, type GrpcReceiver, type StreamGrpcCall } from "./grpc_call.ts";
+import { MessageReader } from "./message_reader.ts";
+import type { HeaderField } from "./static_table.ts";
+import type { GrpcStatus } from "./status.ts";
+import type { AnswerStream, RequestReceiver } from "./types.ts";
+
+/** Messages wait while the method has paused the call, the client has a backlog, or the time slice is spent. */
+export class StreamCall extends Call implements RequestReceiver, StreamGrpcCall, InputHolder {
+  receiver: GrpcReceiver | null = null;
+  private readonly reader: MessageReader;
+  private readonly budget: InputBudget;
+  private pauses = 0;
+  private awaitsDrain = false;
+  /** Whether the client has ended its side, and the method has not been told yet. */
+  private owesEnd = false;
+
+  constructor(
+    stream: AnswerStream,
+    headers: readonly HeaderField[],
+    { messageBytesMax, budget }: { readonly messageBytesMax: number; readonly budget: InputBudget },
+  ) {
+    super(stream, headers);
+    this.reader = new MessageReader(messageBytesMax);
+    this.budget = budget;
+  }
+
+  pause(): void {
+    this.pauses++;
+    this.stream.pause();
+  }
+
+  resume(): void {
+    if (--this.pauses === 0) queueMicrotask(() => this.guard(() => this.deliver())); // the caller may be the method
+  }
+
+  data(bytes: Uint8Array, isLast: boolean): void {
+    this.reader.push(bytes);
+    this.owesEnd = isLast;
+    this.deliver({ hasTime: true });
+  }
+
+  drained(): void {
+    if (!this.awaitsDrain) return this.receiver?.drained?.();
+    this.awaitsDrain = false;
+    // The waiting requests go first, because new output could keep them waiting for ever. The caller may be sending.
+    queueMicrotask(() =>
+      this.guard(() => {
+        this.deliver();
+        if (!this.isOver) this.receiver?.drained?.();
+      }),
+    );
+  }
+
+  closed(): void {
+    this.reader.clear();
+    this.budget.release(this);
+  }
+
+  cancelled(): boolean {
+    this.receiver?.cancelled();
+    this.abandon();
+    return false;
+  }
+
+  drop(reason: DropReason): void {
+    this.abort(dropStatuses[reason]);
+  }
+
+  /** `hasTime` means that the connection has just checked the time slice, so one message needs no further check. */
+  private deliver({ hasTime } = { hasTime: false }): void {
+    const { reader, budget } = this;
+    for (; !this.isEnded() && this.pauses === 0; hasTime = false) {
+      const { problem } = reader;
+      if (problem !== null) return this.abort(problem);
+      if (!reader.hasMessage) return this.awaitInput();
+      this.awaitsDrain = this.stream.isBacklogged;
+      if (this.awaitsDrain || (!hasTime && this.yieldIfSpent())) break;
+      budget.release(this);
+      this.receiver?.message(reader.take());
+    }
+    this.stream.pause();
+    this.charge("queued");
+  }
+
+  private yieldIfSpent(): boolean {
+    const slice = TimeSlice.of(this.client);
+    if (!slice.isSpent()) return false;
+    this.pauses++;
+    slice.defer(() => {
+      this.pauses--;
+      this.guard(() => this.deliver({ hasTime: true }));
+    });
+    return true;
+  }
+
+  private awaitInput(): void {
+    this.stream.resume();
+    if (!this.owesEnd) return this.charge("incomplete");
+    this.owesEnd = false;
+    this.closed();
+    this.receiver?.ended();
+  }
+
+  private charge(state: "incomplete" | "queued"): void {
+    if (this.isOver || this.reader.length === 0) return this.closed();
+    this.reader.trim();
+    this.budget.hold(this, this.reader.length, state);
+  }
+
+  private abort(status: GrpcStatus): void {
+    this.closed();
+    if (this.isOver) return;
+    this.end(status);
+    this.receiver?.cancelled();
+  }
+
+  private guard(run: () => void): void {
+    try {
+      run();
+    } catch (error) {
+      this.stream.fail(error);
+    }
+  }
+}

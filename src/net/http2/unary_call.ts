@@ -1,0 +1,121 @@
+/** A unary gRPC call. Its request usually arrives in one chunk. */
+import { u32At } from "../../lib/byte_reader.ts";
+import type { DropReason, InputBudget, InputHolder } from "../http/input_budget.ts";
+import { Call, dropStatuses, type GrpcMethod, type UnaryGrpcCall } from "./grpc_call.ts";
+import { MessageReader, prefixBytes } from "./message_reader.ts";
+import { type MessageSource, sliceBytes, SliceSender } from "./sliced_message.ts";
+import type { HeaderField } from "./static_table.ts";
+import { grpcCodes } from "./status.ts";
+import type { AnswerStream, RequestReceiver } from "./types.ts";
+
+interface UnaryOptions {
+  readonly method: GrpcMethod & { readonly kind: "unary" };
+  readonly messageBytesMax: number;
+  readonly budget: InputBudget;
+  readonly isPaced: boolean;
+}
+
+export class UnaryCall extends Call implements RequestReceiver, UnaryGrpcCall, InputHolder {
+  private sender: SliceSender | null = null;
+  private isCancelled = false;
+  /** Null before any data arrives, and if the message arrived in one chunk. */
+  private reader: MessageReader | null = null;
+  private hasStarted = false;
+  /** The complete request, until the call starts. */
+  private message: Uint8Array | null = null;
+  private giveUp: (() => void) | undefined = undefined;
+
+  constructor(
+    stream: AnswerStream,
+    headers: readonly HeaderField[],
+    private readonly options: UnaryOptions,
+  ) {
+    super(stream, headers);
+  }
+
+  data(bytes: Uint8Array, isLast: boolean): void {
+    if (isLast && this.reader === null && this.isWhole(bytes)) this.start(bytes.subarray(prefixBytes));
+    else this.gather(bytes, isLast);
+  }
+
+  respondFrom(source: MessageSource): void {
+    if (this.isCancelled) this.end();
+    if (this.isOver || source.bytes <= sliceBytes) {
+      this.respond((writer) => {
+        writer.reserve(source.bytes);
+        source.writeNext(writer, Infinity);
+      });
+      return source.close();
+    }
+    this.sender = new SliceSender(this.stream, source, () => this.end());
+    this.begin();
+    this.sender.resume();
+  }
+
+  drained(): void {
+    this.sender?.resume();
+  }
+
+  closed(): void {
+    this.sender?.close();
+    this.reader?.clear();
+    this.message = null;
+    this.options.budget.release(this);
+  }
+
+  /** Gives a call without any data its deadline. Other calls got theirs with their first bytes. */
+  stillIncomplete(): void {
+    if (this.reader === null) this.gather(new Uint8Array(0), false);
+  }
+
+  drop(reason: DropReason): void {
+    this.closed();
+    this.end(dropStatuses[reason]);
+  }
+
+  /** A call that cannot be cancelled runs to completion. */
+  cancelled(): boolean {
+    this.isCancelled = true;
+    this.giveUp?.();
+    if (!this.hasStarted || this.sender !== null || this.giveUp !== undefined) this.abandon();
+    return !this.isOver;
+  }
+
+  private isWhole(bytes: Uint8Array): boolean {
+    const length = bytes.length - prefixBytes;
+    return length >= 0 && length <= this.options.messageBytesMax && bytes[0] === 0 && u32At(bytes, 1) === length;
+  }
+
+  private start(message: Uint8Array): void {
+    if (!this.options.isPaced) return this.run(message);
+    this.message = message;
+    this.stream.pace(() => {
+      if (this.message !== null) this.run(this.message);
+    });
+    if (this.hasStarted) return;
+    this.message = new Uint8Array(message); // a view would keep the whole chunk of input alive
+    this.options.budget.hold(this, message.length, "queued");
+  }
+
+  private run(message: Uint8Array): void {
+    this.closed();
+    this.hasStarted = true;
+    this.giveUp = this.options.method.call(message, this);
+  }
+
+  private gather(bytes: Uint8Array, isLast: boolean): void {
+    const { messageBytesMax, budget } = this.options;
+    const reader = (this.reader ??= new MessageReader(messageBytesMax));
+    reader.push(bytes);
+    const { problem } = reader;
+    if (problem !== null) this.end(problem);
+    else if (reader.hasMore)
+      this.end({ code: grpcCodes.internal, message: "a unary call has more than one request message" });
+    else if (isLast && !reader.hasMessage)
+      this.end({ code: grpcCodes.internal, message: "a unary call has no request message" });
+    if (this.isOver) return this.closed();
+    if (isLast) return this.start(reader.take());
+    reader.trim();
+    budget.hold(this, reader.length, "incomplete");
+  }
+}
