@@ -54,6 +54,11 @@ export class ByteReader {
     return true;
   }
 
+  /** Reads the remaining bytes, and returns a reader of a copy of them. */
+  copy(): ByteReader {
+    return new ByteReader(new Uint8Array(this.bytes(this.remaining)));
+  }
+
   /** Skips the next `length` bytes. */
   skip(length: number): void {
     this.advance(length);

@@ -39,6 +39,17 @@ export function isRecord(value: unknown): value is Readonly<Record<string, unkno
   return typeof value === "object" && value !== null && !Array.isArray(value);
 }
 
+/** Whether `text` has more than `max` commas and opening brackets outside of strings. */
+export function hasMoreValues(text: string, max: number): boolean {
+  if (text.length <= max) return false;
+  for (let at = 0, count = 0; at < text.length; at++) {
+    const character = text[at];
+    if (character === '"') at = stringEnd(text, at);
+    else if ((character === "," || character === "{" || character === "[") && ++count > max) return true;
+  }
+  return false;
+}
+
 /** Skips strings in one step, because they make up most of a long text. */
 function isTooDeep(text: string): boolean {
   if (text.length <= 2 * depthMax) return false;

@@ -42,8 +42,10 @@ export function hexDecode(text: string): Uint8Array<ArrayBuffer> | null {
 /** Decodes base64, also unpadded, line-wrapped or URL-safe; null for invalid input. */
 export function base64Decode(text: string): Uint8Array<ArrayBuffer> | null {
   const plain = /[\s_-]/.test(text) ? text.replace(/\s+/g, "").replaceAll("-", "+").replaceAll("_", "/") : text;
-  if (!/^(?:[A-Za-z0-9+/]{4})*(?:[A-Za-z0-9+/]{2}(?:==)?|[A-Za-z0-9+/]{3}=?)?$/.test(plain)) return null;
-  return Uint8Array.from(atob(plain), (character) => character.charCodeAt(0));
+  const padding = plain.endsWith("==") ? 2 : plain.endsWith("=") ? 1 : 0;
+  const digits = plain.slice(0, plain.length - padding);
+  if (/[^A-Za-z0-9+/]/.test(digits) || digits.length % 4 === 1 || (padding > 0 && plain.length % 4 !== 0)) return null;
+  return new Uint8Array(Buffer.from(digits, "base64"));
 }
 
 /** Decodes UTF-8; null for invalid input. A byte order mark is kept. */

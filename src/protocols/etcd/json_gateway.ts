@@ -13,7 +13,8 @@ import { statusOfError } from "./errors.ts";
 import { httpStatusOf } from "./http_status.ts";
 import { JsonStream } from "./json_stream.ts";
 import { lateAnswer } from "./late_answer.ts";
-import { JsonMessageError, jsonOfMessage, parseMessage } from "./proto/json.ts";
+import { JsonMessageError, parseMessage } from "./proto/json.ts";
+import { jsonTextInSlices } from "./proto/large_messages.ts";
 import { fieldsMaxOf } from "./request_size.ts";
 import type { ContextOf, Rpc, RpcCall, StreamRpc, UnaryRpc } from "./rpc.ts";
 
@@ -78,7 +79,7 @@ export class JsonGateway {
     const gone: { listener?: () => void } = {};
     const answer = rpc
       .handle(message, { ...call, onGone: (listener) => (gone.listener = listener) })
-      .then((found) => JSON.stringify(jsonOfMessage(rpc.response, found)));
+      .then((found) => jsonTextInSlices(rpc.response, found));
     if (gone.listener !== undefined) return lateAnswer(answer, this.clock, gone.listener);
     return new ServerResponse(await answer, { headers: json });
   }

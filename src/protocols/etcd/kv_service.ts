@@ -1,6 +1,7 @@
 /** The KV service of etcd: one key, a range, or a transaction. */
 import type { ByteWriter } from "../../lib/byte_writer.ts";
 import { compactHistory } from "../../service/keys/compaction.ts";
+import { mapInSlices } from "../../service/slices.ts";
 import {
   readGetAnswer,
   readRangeAnswer,
@@ -161,7 +162,7 @@ export async function deleteKeys(
   const { revision, answers, deleted } = await runTogether(store, [(branch) => writeTxnQuery(branch, query), remove]);
   const found = answers[0] === undefined ? null : readRangeAnswer(answers[0]);
   if (found?.more === false)
-    return { revision, deleted, previous: found.items.map((item) => keyValueOf(item.key, item.state)) };
+    return { revision, deleted, previous: await mapInSlices(found.items, (item) => keyValueOf(item.key, item.state)) };
   // The deleted keys did not fit into one response, so read them at the previous revision.
   const before = new RangeReader(store, "linearizable", revision - 1);
   return { revision, deleted, previous: (await before.items(range, { limit: null, keysOnly: false })).kvs };

@@ -17,7 +17,11 @@ const headers = { "content-type": "application/json" };
  * Responds with the JSON `text`. A late result is preceded by white space, which JSON ignores. A late error aborts the
  * connection, because the status was already sent. `leave` is called if the client disconnects first.
  */
-export async function lateAnswer(text: Promise<string>, clock: Clock, leave: () => void): Promise<ServerResponse> {
+export async function lateAnswer(
+  text: Promise<string | Uint8Array>,
+  clock: Clock,
+  leave: () => void,
+): Promise<ServerResponse> {
   if (await isSoon(text, clock)) return new ServerResponse(await text, { headers });
   const utf8 = new TextEncoder();
   let isOpen = true;
@@ -39,7 +43,7 @@ export async function lateAnswer(text: Promise<string>, clock: Clock, leave: () 
       const sent = text.then(
         (json) => {
           if (!end()) return;
-          controller.enqueue(utf8.encode(json));
+          controller.enqueue(typeof json === "string" ? utf8.encode(json) : json);
           controller.close();
         },
         (error: unknown) => {

@@ -6,6 +6,7 @@ import { grpcCodes } from "../../net/http2/mod.ts";
 import { ByteReader } from "../../lib/byte_reader.ts";
 import { ProaError } from "../../lib/errors.ts";
 import { prefixEnd, successor } from "../../lib/key_order.ts";
+import { sortInSlices } from "../../service/slices.ts";
 import type { KeyPermission } from "../../service/keys/authorize_keys.ts";
 import {
   type ChangesAnswer,
@@ -187,7 +188,7 @@ export async function contenders(
 ): Promise<{ readonly queue: readonly KeyValue[]; readonly revision: number }> {
   const reader = new RangeReader(store, "linearizable", null);
   const { kvs } = await reader.items(queueOf(name), { limit: null, keysOnly: false });
-  return { queue: [...kvs].sort((a, b) => a.create_revision - b.create_revision), revision: reader.revision };
+  return { queue: await sortInSlices(kvs, (a, b) => a.create_revision - b.create_revision), revision: reader.revision };
 }
 
 /** The keys of all contenders for `name`. */

@@ -1,10 +1,12 @@
 /** Reads ranges with etcd's semantics: sorted, filtered, counted, and complete, across any number of pages. */
 import type { ByteWriter } from "../../lib/byte_writer.ts";
+import { ProaError } from "../../lib/errors.ts";
 import { successor } from "../../lib/key_order.ts";
+import { filterInSlices, mapInSlices, sortInSlices, spend } from "../../service/slices.ts";
 import type { KeyRange, RangeItem } from "../../wire/mod.ts";
 import { readCountAnswer, readGetAnswer, readRangeAnswer, writeCount, writeGetAt, writeRange } from "../../wire/mod.ts";
 import { EtcdError, etcdError } from "./errors.ts";
-import { keyValueOf, rangeOf } from "./key_values.ts";
+import { keyValueOf, noBytes, rangeOf } from "./key_values.ts";
 import type { KeyValue, RangeRequest, RangeResponse } from "./proto/kv_messages.ts";
 import { sortOrders, sortTargets } from "./proto/kv_messages.ts";
 import { grpcCodes } from "../../net/http2/mod.ts";
@@ -14,6 +16,8 @@ import type { StoreAccess } from "./store_access.ts";
 const keyOverheadBytes = 32;
 /** How many values are fetched at once when the keys are known. */
 const valuesAtOnce = 32;
+/** The most keys of one page. The store reads a page in one event-loop turn. */
+const pageKeysMax = 4096;
 
 export type FoundRange = Omit<RangeResponse, "header"> & { readonly revision: number };
 
@@ -48,25 +52,25 @@ async function chosen(request: RangeRequest, range: KeyRange, reader: RangeReade
   const byValue = sortTargets[request.sort_target] === "VALUE";
   const valuesLater = request.limit > 0 && !request.keys_only && !byValue;
   const all = await reader.items(range, { limit: null, keysOnly: valuesLater || (request.keys_only && !byValue) });
-  const { kvs, more } = choose(all.kvs, request);
+  const { kvs, more } = await choose(all.kvs, request);
   const shown = valuesLater ? await reader.withValues(kvs) : kvs;
   return { revision: reader.revision, kvs: shown, more, count: all.kvs.length };
 }
 
 /** Filters and sorts the keys of a range, which are given in key order, as the request specifies. */
-export function choose(
+export async function choose(
   all: readonly KeyValue[],
   request: RangeRequest,
-): { readonly kvs: readonly KeyValue[]; readonly more: boolean } {
+): Promise<{ readonly kvs: readonly KeyValue[]; readonly more: boolean }> {
   const filtered = hasFilters(request)
-    ? all.filter((kv) => isWanted(kv, request))
+    ? await filterInSlices(all, (kv) => isWanted(kv, request))
     : isCutFirst(request)
       ? all.slice(0, request.limit + 1)
       : all;
-  const sorted = isDefaultOrder(request) ? filtered : [...filtered].sort(orderOf(request));
+  const sorted = isDefaultOrder(request) ? filtered : await sortInSlices(filtered, orderOf(request));
   const more = request.limit > 0 && sorted.length > request.limit;
   const limited = more ? sorted.slice(0, request.limit) : sorted;
-  return { kvs: request.keys_only ? limited.map((kv) => ({ ...kv, value: new Uint8Array(0) })) : limited, more };
+  return { kvs: request.keys_only ? await mapInSlices(limited, (kv) => ({ ...kv, value: noBytes })) : limited, more };
 }
 
 /** As in etcd, a request with a sort target but no sort order sorts only the first `limit` + 1 keys. */
@@ -126,6 +130,20 @@ export class RangeReader {
   /** All keys of the range, or the first `limit` of them, and whether there are more. */
   async items(
     range: KeyRange,
+    options: { readonly limit: number | null; readonly keysOnly: boolean },
+  ): Promise<{ readonly kvs: readonly KeyValue[]; readonly more: boolean }> {
+    for (const isPinned = this.at !== null; ; [this.at, this.revision] = [null, 0]) {
+      try {
+        return await this.collect(range, options);
+      } catch (error) {
+        // A read of the current revision starts again if that revision is compacted between two pages.
+        if (isPinned || !(error instanceof ProaError) || error.code !== "COMPACTED") throw error;
+      }
+    }
+  }
+
+  private async collect(
+    range: KeyRange,
     { limit, keysOnly }: { readonly limit: number | null; readonly keysOnly: boolean },
   ): Promise<{ readonly kvs: readonly KeyValue[]; readonly more: boolean }> {
     const kvs: KeyValue[] = [];
@@ -147,8 +165,12 @@ export class RangeReader {
   ): AsyncGenerator<{ readonly items: readonly RangeItem[]; readonly more: boolean }> {
     let left = limit;
     for (let start = range.start; ;) {
-      const page = await this.page({ start, end: range.end }, { limit: left, keysOnly });
+      const page = await this.page(
+        { start, end: range.end },
+        { limit: Math.min(left ?? Infinity, pageKeysMax), keysOnly },
+      );
       yield page;
+      await spend(page.items.length + 1);
       const last = page.items.at(-1);
       if (left !== null) left -= page.items.length;
       if (!page.more || left === 0 || last === undefined) return;
@@ -183,6 +205,7 @@ export class RangeReader {
         if (state !== null) found.push(keyValueOf(key, state));
       }
       budget.spend(found.slice(begin));
+      await spend(keys.length);
     }
     return found;
   }

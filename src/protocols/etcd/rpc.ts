@@ -12,9 +12,11 @@ import {
   type StreamGrpcCall,
   type UnaryGrpcCall,
 } from "../../net/http2/mod.ts";
+import { isHeavy } from "../../service/slices.ts";
 import type { EtcdContext } from "./context.ts";
 import { etcdError, statusOfError } from "./errors.ts";
 import { decodeMessage, writeMessage } from "./proto/binary.ts";
+import { encodeInSlices } from "./proto/large_messages.ts";
 import type { Fields, MessageOf, MessageType } from "./proto/schema.ts";
 import { written } from "./commands.ts";
 import { fieldsMaxOf } from "./request_size.ts";
@@ -232,8 +234,11 @@ function runUnary(
   try {
     rpc
       .handle(decodeMessage(rpc.request, message, fieldsMaxOf(rpc.request, context.settings)), rpcCall)
-      .then((answer) => {
-        if (!hasResponded) call.respond((writer) => writeMessage(writer, rpc.response, answer));
+      .then(async (answer) => {
+        if (hasResponded) return;
+        if (!isHeavy(answer)) return call.respond((writer) => writeMessage(writer, rpc.response, answer));
+        const encoded = await encodeInSlices(rpc.response, answer);
+        call.respond((writer) => writer.bytes(encoded));
       })
       .catch(fail);
   } catch (error) {

@@ -24,7 +24,7 @@ import type { Compare, KeyValue, RequestOp, ResponseOp, TxnRequest } from "./pro
 import { RangeReader, readRange, ResponseBudget } from "./ranges.ts";
 import type { Append, StoreAccess } from "./store_access.ts";
 import { checkTxn } from "./txn_checks.ts";
-import { comparisonOf, conditionFor, holds, type SeenKey, type SeenState } from "./txn_compare.ts";
+import { comparisonOf, conditionFor, holds, isRelated, type SeenKey, type SeenState } from "./txn_compare.ts";
 import { TxnPlan } from "./txn_plan.ts";
 import { checkRequestSize, exceedsQuota, rejectOverQuota } from "./request_size.ts";
 
@@ -213,15 +213,23 @@ async function look(store: StoreAccess, request: TxnRequest, seesPrevious: boole
     }
   }
   const revision = first ?? (await newestRevision(store, consistency));
-  const found = new Map<Compare, readonly KeyValue[]>();
+  const found = new Map<Compare, KeyValue | null>();
   const budget = new ResponseBudget(store);
-  for (const compare of ranges) {
-    const reader = new RangeReader(store, consistency, revision);
-    const range = rangeOf(compare.key, compare.range_end);
-    found.set(compare, (await reader.items(range, { limit: null, keysOnly: false })).kvs);
-    budget.spend(found.get(compare) ?? []);
-  }
+  for (const compare of ranges)
+    found.set(compare, await decidingKey(new RangeReader(store, consistency, revision), compare, budget));
   return { revision, keys: seen, ranges: found };
+}
+
+/** The first key that fails a range comparison, or else the last key of the range. Null if the range is empty. */
+async function decidingKey(reader: RangeReader, compare: Compare, budget: ResponseBudget): Promise<KeyValue | null> {
+  let last: KeyValue | null = null;
+  const pages = reader.pages(rangeOf(compare.key, compare.range_end), { limit: null, keysOnly: false });
+  for await (const { items } of pages) {
+    const kvs = items.map(({ key, state }) => keyValueOf(key, state));
+    budget.spend(kvs);
+    for (last of kvs) if (!isRelated(compare, last)) return last;
+  }
+  return last;
 }
 
 function gather(

@@ -15,8 +15,8 @@ export interface SeenState {
   readonly revision: number;
   /** By {@link textOf} their keys. */
   readonly keys: ReadonlyMap<string, SeenKey>;
-  /** The keys of each range comparison. */
-  readonly ranges: ReadonlyMap<Compare, readonly KeyValue[]>;
+  /** For each range comparison, a key that fails it, or else any key of its range. Null for an empty range. */
+  readonly ranges: ReadonlyMap<Compare, KeyValue | null>;
 }
 
 const relations = { EQUAL: "=", GREATER: ">", LESS: "<", NOT_EQUAL: "!=" } as const;
@@ -60,21 +60,18 @@ function comparedKeys({ key, range_end }: Compare): Pick<Comparison, "key" | "en
 export function conditionFor(compare: Compare, seen: SeenState): Comparison | null {
   const comparison = comparisonOf(compare);
   if (comparison === null || holds(compare, seen)) return comparison;
-  const found = seen.ranges.get(compare) ?? [];
-  const contrary = found.find((kv) => !isRelated(compare, kv));
-  if (contrary === undefined) return { ...comparison, target: "version", relation: "=", operand: 0 }; // there is no key
+  const contrary = seen.ranges.get(compare) ?? null;
+  if (contrary === null) return { ...comparison, target: "version", relation: "=", operand: 0 }; // there is no key
   return { key: contrary.key, target: "mod_revision", relation: "=", operand: contrary.mod_revision };
 }
 
 /** Whether a comparison holds. A range comparison must hold for each key in the range. */
 export function holds(compare: Compare, { keys, ranges }: SeenState): boolean {
-  const range = ranges.get(compare);
-  if (range !== undefined && range.length > 0) return range.every((kv) => isRelated(compare, kv));
-  return isRelated(compare, range === undefined ? (keys.get(textOf(compare.key))?.state ?? null) : null);
+  return isRelated(compare, (ranges.has(compare) ? ranges.get(compare) : keys.get(textOf(compare.key))?.state) ?? null);
 }
 
 /** For a missing key, every value comparison fails, and all numbers are 0. */
-function isRelated(compare: Compare, kv: KeyValue | null): boolean {
+export function isRelated(compare: Compare, kv: KeyValue | null): boolean {
   const difference = differenceOf(compare, kv);
   switch (compareResults[compare.result]) {
     case "GREATER":

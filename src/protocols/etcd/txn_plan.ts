@@ -1,6 +1,8 @@
 /** One branch of a transaction: converts its operations for the store, and builds the responses from the results. */
 import { ByteReader } from "../../lib/byte_reader.ts";
 import { ByteWriter } from "../../lib/byte_writer.ts";
+import { filterInSlices, mapInSlices, sortInSlices, spend } from "../../service/slices.ts";
+import { RangeIndex } from "../../service/watch/range_index.ts";
 import type { KeyRange, TxnOperationResult } from "../../wire/mod.ts";
 import { readRangeAnswer, writeDelete, writeDeleteRange, writePut, writeRange, writeTxnQuery } from "../../wire/mod.ts";
 import { written } from "./commands.ts";
@@ -64,9 +66,10 @@ export class TxnPlan {
       const wanted = this.queriedRange(operation);
       const keys = wanted === null ? [] : await this.keysOf(results.next().value, wanted, { store, result, place });
       budget.spend(keys);
+      await spend(1);
       if (range !== null) {
         const past = this.past.get(range);
-        const { kvs, more } = past ?? choose(keys, range);
+        const { kvs, more } = past ?? (await choose(keys, range));
         budget.spend(past?.kvs ?? []);
         const count = past?.count ?? keys.length;
         responses.push({
@@ -145,25 +148,30 @@ export class TxnPlan {
   ): Promise<readonly KeyValue[]> {
     if (item?.kind === "query") {
       const { items, more } = readRangeAnswer(new ByteReader(item.answer));
-      if (!more) return items.map(({ key, state }) => keyValueOf(key, state));
+      if (!more) return mapInSlices(items, ({ key, state }) => keyValueOf(key, state));
     }
     const read = async (revision: number): Promise<readonly KeyValue[]> =>
       (await new RangeReader(store, "linearizable", revision).items(range, { limit: null, keysOnly: false })).kvs;
     const before = await read(result.changed > 0 ? result.revision - 1 : result.revision);
     const earlier = this.operations.slice(0, place).flatMap(writtenRange);
+    await spend(place);
     if (earlier.length === 0) return before;
+    const written = new RangeIndex<null>();
+    for (const one of earlier) written.add(one, null);
     const after = await read(result.revision);
-    const isWritten = ({ key }: KeyValue): boolean => earlier.some((written) => isWithin(key, written));
-    const kvs = [...before.filter((kv) => !isWritten(kv)), ...after.filter(isWritten)];
-    return kvs.sort((a, b) => Buffer.compare(a.key, b.key));
+    const isWritten = ({ key }: KeyValue): boolean => {
+      let isFound = false;
+      written.match(key, () => (isFound = true));
+      return isFound;
+    };
+    const unchanged = await filterInSlices(before, (kv) => !isWritten(kv));
+    return sortInSlices(unchanged.concat(await filterInSlices(after, isWritten)), (a, b) =>
+      Buffer.compare(a.key, b.key),
+    );
   }
 }
 
 function writtenRange({ request_put: put, request_delete_range: remove }: RequestOp): readonly KeyRange[] {
   if (put !== null) return [rangeOf(put.key, new Uint8Array(0))];
   return remove === null ? [] : [rangeOf(remove.key, remove.range_end)];
-}
-
-function isWithin(key: Uint8Array, { start, end }: KeyRange): boolean {
-  return Buffer.compare(key, start) >= 0 && (end === null || Buffer.compare(key, end) < 0);
 }

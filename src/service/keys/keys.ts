@@ -1,4 +1,4 @@
-/** The operations on keys. Each `encode` callback gets views of the response, and must copy the bytes that it keeps. */
+/** The operations on keys. */
 import { assert } from "../../lib/assert.ts";
 import { ByteWriter } from "../../lib/byte_writer.ts";
 import type { Consistency } from "../../node/mod.ts";
@@ -44,31 +44,26 @@ export function readKey(
   );
 }
 
+/** A page, and the applied index of the node that read it. */
+export type Page<Answer> = Answer & { readonly applied: Index };
+
 /** Reads one page of a range. */
-export function listKeys<T>(
-  call: Call,
-  range: Read<RangeQuery>,
-  encode: (page: RangeAnswer, applied: Index) => T,
-): Promise<T> {
+export function listKeys(call: Call, range: Read<RangeQuery>): Promise<Page<RangeAnswer>> {
   return query(
     call,
     range.consistency,
     (writer) => writeRange(writer, range),
-    (response, applied) => encode(readRangeAnswer(response), applied),
+    (response, applied) => ({ ...readRangeAnswer(response.copy()), applied }),
   );
 }
 
 /** Reads one page of the versions of a key, newest first. */
-export function listVersions<T>(
-  call: Call,
-  history: Read<HistoryQuery>,
-  encode: (page: HistoryAnswer, applied: Index) => T,
-): Promise<T> {
+export function listVersions(call: Call, history: Read<HistoryQuery>): Promise<Page<HistoryAnswer>> {
   return query(
     call,
     history.consistency,
     (writer) => writeHistory(writer, history),
-    (response, applied) => encode(readHistoryAnswer(response), applied),
+    (response, applied) => ({ ...readHistoryAnswer(response.copy()), applied }),
   );
 }
 

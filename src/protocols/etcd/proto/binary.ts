@@ -210,8 +210,7 @@ class Encoder {
   private writeField({ number, kind, message: type }: NamedField, value: unknown): void {
     const { writer } = this;
     if (type !== null) {
-      writeVarint(writer, number * 8 + wireTypes.bytes);
-      writeVarint(writer, this.lengths[this.next++] ?? 0);
+      writeMessageHead(writer, number, this.lengths[this.next++] ?? 0);
       this.write(type(), value as Values);
     } else if (kind === "bytes") writeBytes(writer, number, value as Uint8Array);
     else if (kind === "string") writeBytes(writer, number, Buffer.from(value as string));
@@ -226,9 +225,14 @@ function isEmpty(value: unknown): boolean {
   return value === 0 || value === false || value === "" || (value instanceof Uint8Array && value.length === 0);
 }
 
-export function writeBytes(writer: ByteWriter, number: number, value: Uint8Array): void {
+/** Appends the tag and length of a field with a nested message or bytes. */
+export function writeMessageHead(writer: ByteWriter, number: number, length: number): void {
   writeVarint(writer, number * 8 + wireTypes.bytes);
-  writeVarint(writer, value.length);
+  writeVarint(writer, length);
+}
+
+export function writeBytes(writer: ByteWriter, number: number, value: Uint8Array): void {
+  writeMessageHead(writer, number, value.length);
   writer.bytes(value);
 }
 

@@ -2,7 +2,7 @@
  * Messages in the JSON format of etcd's gateway: field names as in the API, bytes in base64, and 64-bit numbers as
  * strings.
  */
-import { readJsonText, stringEnd } from "../../../lib/json.ts";
+import { hasMoreValues, readJsonText } from "../../../lib/json.ts";
 import { decodeText } from "../../../lib/text_encoding.ts";
 import { depthMax, TooManyFieldsError } from "./binary.ts";
 import { emptyValue, type Fields, type MessageOf, type MessageType, type NamedField } from "./schema.ts";
@@ -25,17 +25,6 @@ export function parseMessage(type: MessageType<Fields>, bytes: Uint8Array, field
   if (!reading.ok) throw new JsonMessageError(`invalid JSON: ${reading.reason}`);
   const json: unknown = /[:\s-]\d{16}/.test(text) ? JSON.parse(text, exactInteger) : reading.value;
   return messageOfJson(type, json ?? {});
-}
-
-/** Whether `text` has more than `max` commas and opening brackets outside of strings. */
-function hasMoreValues(text: string, max: number): boolean {
-  if (text.length <= max) return false;
-  for (let at = 0, count = 0; at < text.length; at++) {
-    const character = text[at];
-    if (character === '"') at = stringEnd(text, at);
-    else if ((character === "," || character === "{" || character === "[") && ++count > max) return true;
-  }
-  return false;
 }
 
 /** Clients send 64-bit ids as bare numbers, which a double would round. */

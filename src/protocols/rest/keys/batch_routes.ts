@@ -7,10 +7,11 @@ import { invalidRequestTo, ProaError } from "../../../lib/errors.ts";
 import { isRecord } from "../../../lib/json.ts";
 import { ServerResponse } from "../../../net/http/response.ts";
 import { submit } from "../../../service/call.ts";
-import { jsonOfBody } from "../../../service/request_bodies.ts";
+import { concatInSlices, spend, weightOf } from "../../../service/slices.ts";
 import type { Exchange, Handler } from "../request/exchange.ts";
 import { viewHeaders } from "../request/responses.ts";
 import { parseQuery } from "../request/target.ts";
+import { receiveOperations } from "./large_json.ts";
 
 const invalid = invalidRequestTo(
   "run the batch",
@@ -18,25 +19,19 @@ const invalid = invalidRequestTo(
 );
 
 export const postBatch: Handler = async (exchange) => {
-  const { context, request, target, deadline } = exchange;
-  const { limits } = context;
-  parseQuery(target.query, []);
-  const body = await context.bodies.receive(request, {
-    action: "run the batch",
-    what: "the body",
-    bytesMax: limits.batchBytesMax,
-    deadline,
-  });
-  const operations = operationsOf(body, limits.queriesMax);
+  const { limits } = exchange.context;
+  parseQuery(exchange.target.query, []);
+  const operations = operationsOf(await receiveOperations(exchange, "run the batch"), limits.queriesMax);
   const response: BatchResponse = { results: [], bytesLeft: limits.batchResponseBytesMax };
   for (const run of runsOf(operations)) await runOne(exchange, run, response);
-  const headers = { ...viewHeaders(context), "content-type": "application/json" };
-  return new ServerResponse(`{"results":[${response.results.join(",")}]}\n`, { status: 200, headers });
+  const body = await concatInSlices([Buffer.from('{"results":['), ...response.results, Buffer.from("]}\n")]);
+  const headers = { ...viewHeaders(exchange.context), "content-type": "application/json" };
+  return new ServerResponse(body, { status: 200, headers });
 };
 
 interface BatchResponse {
-  /** The JSON text of each result. */
-  readonly results: string[];
+  /** The JSON text of each result, with the comma before it. */
+  readonly results: Uint8Array[];
   /** Negative once a read has exceeded the limit. Later reads fail without running; writes still run. */
   bytesLeft: number;
 }
@@ -46,8 +41,7 @@ interface Item {
 }
 
 /** Parses all operations before any runs, so that an invalid request has no effect. */
-function operationsOf(body: Uint8Array, operationsMax: number): readonly Item[] {
-  const value = jsonOfBody(body, { action: "run the batch", what: "the body" });
+function operationsOf(value: unknown, operationsMax: number): readonly Item[] {
   const operations = isRecord(value) ? value["ops"] : undefined;
   if (!isRecord(value) || !Array.isArray(operations) || Object.keys(value).length !== 1) {
     throw invalid('the body is not {"ops":[…]}');
@@ -78,14 +72,19 @@ async function runOne(exchange: Exchange, run: readonly Item[], response: BatchR
     const reason = `the response to the batch exceeds ${exchange.context.limits.batchResponseBytesMax} bytes`;
     throw new ProaError("TOO_LARGE", `Cannot get: ${reason}`, { hint: "read the remaining keys in another batch" });
   };
+  const add = (text: string): number =>
+    response.results.push(Buffer.from(response.results.length > 0 ? `,${text}` : text));
   try {
     charge("");
-    await submit(exchange, { kind, consistency: "linearizable", count: run.length, body: writer.peek() }, (reader) => {
-      for (const { operation } of run)
-        response.results.push(charge(JSON.stringify(resultJson(operation.decode(reader)))));
-    });
+    const batch = { kind, consistency: "linearizable", count: run.length, body: writer.peek() } as const;
+    const reader = await submit(exchange, batch, (answers) => answers.copy());
+    for (const { operation } of run) {
+      const text = charge(JSON.stringify(resultJson(operation.decode(reader))));
+      add(text);
+      await spend(1 + weightOf(text));
+    }
   } catch (error) {
     if (!(error instanceof ProaError)) throw error;
-    while (response.results.length < end) response.results.push(JSON.stringify(resultJson({ ok: false, error })));
+    while (response.results.length < end) add(JSON.stringify(resultJson({ ok: false, error })));
   }
 }

@@ -1,11 +1,12 @@
 /** `GET /v1/history`: the versions of a key that can be read (docs/reference/http.md). */
 import { jsonBytes } from "../../../client/keys/key_text.ts";
 import { invalidRequest } from "../../../lib/errors.ts";
-import { listVersions } from "../../../service/keys/keys.ts";
+import { listVersions, type Page } from "../../../service/keys/keys.ts";
+import { mapInSlices } from "../../../service/slices.ts";
 import type { HistoryAnswer, KeyState } from "../../../wire/mod.ts";
 import type { Handler } from "../request/exchange.ts";
-import { jsonResponse } from "../request/responses.ts";
 import { bytesParameter, choiceParameter, integerParameter, parseQuery, revisionParameter } from "../request/target.ts";
+import { largeJsonResponse } from "./large_json.ts";
 
 const limitMax = 0xffff_ffff;
 
@@ -18,22 +19,19 @@ export const getHistory: Handler = async (exchange) => {
   const below = revisionParameter(query, "below");
   const limit = integerParameter(query, "limit", limitMax);
   const consistency = choiceParameter(query, "consistency", ["linearizable", "lease", "stale"]) ?? "linearizable";
-  const page = await listVersions(exchange, { key, below, limit, consistency }, (found, applied) =>
-    historyPage(key, found, applied),
-  );
-  return jsonResponse(exchange.context, { status: 200 }, page);
+  const page = await listVersions(exchange, { key, below, limit, consistency });
+  return largeJsonResponse(exchange, await historyPage(key, page));
 };
 
-/** Copies everything it needs. */
-function historyPage(key: Uint8Array, answer: HistoryAnswer, applied: number): Record<string, unknown> {
-  const { revision, compactedRevision, more, versions } = answer;
+async function historyPage(key: Uint8Array, page: Page<HistoryAnswer>): Promise<Record<string, unknown>> {
+  const { revision, compactedRevision, applied, more, versions } = page;
   const oldest = versions.at(-1);
   return {
     revision,
     compacted_revision: compactedRevision,
     applied,
     ...jsonBytes("key", key),
-    versions: versions.map(versionJson),
+    versions: await mapInSlices(versions, versionJson),
     more,
     ...(more && oldest !== undefined && { below: oldest.modRevision }),
   };

@@ -1,18 +1,19 @@
 /** Ranges as JSON: bytes that are UTF-8 as text, others in base64. */
 import { jsonBytes, percentEncode } from "../../../client/keys/key_text.ts";
 import { successor } from "../../../lib/key_order.ts";
+import { mapInSlices } from "../../../service/slices.ts";
 import type { RangeAnswer, RangeItem } from "../../../wire/mod.ts";
 
-/** The response to `GET /v1/kv`. Copies all data that it needs. */
-export function rangePage(
+/** The response to `GET /v1/kv`. */
+export async function rangePage(
   { revision, more, items }: RangeAnswer,
   options: { readonly applied: number; readonly keysOnly: boolean },
-): Record<string, unknown> {
+): Promise<Record<string, unknown>> {
   const last = items.at(-1);
   return {
     revision,
     applied: options.applied,
-    kvs: items.map((item) => itemJson(item, options)),
+    kvs: await mapInSlices(items, (item) => itemJson(item, options)),
     more,
     ...(more && last !== undefined && { next: percentEncode(successor(last.key)) }),
   };

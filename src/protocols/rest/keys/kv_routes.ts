@@ -20,6 +20,7 @@ import {
 } from "../request/target.ts";
 import { conditionOf, isNamed, readConditions, tagOfRevision } from "./conditions.ts";
 import { rangePage } from "./kv_json.ts";
+import { largeJsonResponse } from "./large_json.ts";
 import { ttlOfText } from "./lease_routes.ts";
 import { idempotent } from "./once.ts";
 
@@ -141,8 +142,8 @@ async function listRange(exchange: Exchange, query: Query): Promise<ServerRespon
     revision: revisionParameter(query, "revision"),
     consistency: consistencyOf(query),
   };
-  const page = await listKeys(exchange, wanted, (found, applied) => rangePage(found, { applied, keysOnly }));
-  return jsonResponse(exchange.context, { status: 200 }, page);
+  const page = await listKeys(exchange, wanted);
+  return largeJsonResponse(exchange, await rangePage(page, { applied: page.applied, keysOnly }));
 }
 
 async function deleteRange(exchange: Exchange, query: Query): Promise<ServerResponse> {

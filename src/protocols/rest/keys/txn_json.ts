@@ -134,20 +134,21 @@ function checkNames(what: string, fields: Fields, known: readonly string[]): voi
 }
 
 /** The result of `txn`: the branch that ran, and a result for each of its operations. `body` is the encoded result. */
-export function txnResultJson(
+export async function txnResultJson(
   txn: Txn,
   { revision, body }: { readonly revision: number; readonly body: Uint8Array },
-): Record<string, unknown> {
+): Promise<Record<string, unknown>> {
   const { succeeded, operations } = readTxnResult(body);
   const cursor = new CommandCursor(succeeded ? txn.then : txn.else);
-  const results = operations.map((result) => {
+  const results: Record<string, unknown>[] = [];
+  for (const result of operations) {
     assert(cursor.next(), "results and operations differ in number");
-    return operationJson(cursor, result);
-  });
+    results.push(await operationJson(cursor, result));
+  }
   return { succeeded, revision, results };
 }
 
-function operationJson(operation: CommandCursor, result: TxnOperationResult): Record<string, unknown> {
+async function operationJson(operation: CommandCursor, result: TxnOperationResult): Promise<Record<string, unknown>> {
   switch (result.kind) {
     case "put":
       return { op: "put", mod_revision: result.modRevision };
@@ -160,7 +161,7 @@ function operationJson(operation: CommandCursor, result: TxnOperationResult): Re
       const reader = new ByteReader(result.answer);
       if (query.kind === "get") return getJson(reader);
       const keysOnly = query.kind === "range" && query.keysOnly;
-      const { kvs, more, next } = rangePage(readRangeAnswer(reader), { applied: 0, keysOnly });
+      const { kvs, more, next } = await rangePage(readRangeAnswer(reader), { applied: 0, keysOnly });
       return { op: "range", kvs, more, ...(next !== undefined && { next }) };
     }
   }
