@@ -1,119 +1,235 @@
 /**
- * Verifies passwords and limits guessing by source address. The checks of one address run one after another, and the
- * limit applies before the cache of correct passwords, so no response reveals anything about a guess that is not counted.
+ * Verifies passwords, and slows down guessing without locking out the other clients of the same source address.
+ *
+ * A source has an allowance of wrong passwords. While it lasts, an attempt gets an **open** check, whose verdict the
+ * client receives at once. Afterwards attempts wait, and one for each user name at a time gets a **silent** check: a
+ * right password is accepted, and a wrong password keeps waiting like an attempt that was not checked. The cache of right
+ * passwords is consulted only within a check, so it answers no guess that is not counted.
  */
 import { createHmac, randomBytes } from "node:crypto";
+import { ProaError } from "../lib/errors.ts";
 import { isPassword } from "./passwords.ts";
 import type { User } from "./rules.ts";
 
 export type PasswordCheck =
-  | { readonly kind: "right" | "wrong" }
-  /** Too many checks are queued, or the source sent too many wrong passwords. The client may retry later. */
-  | { readonly kind: "busy" }
-  | { readonly kind: "barred"; readonly waitMs: number };
+  | { readonly kind: "right" }
+  /** `isSlowed` means that the source has used up its allowance. */
+  | { readonly kind: "wrong"; readonly isSlowed: boolean }
+  /** No verdict, because too many checks are queued or the source sent too many wrong passwords. The client may retry. */
+  | { readonly kind: "busy" | "barred" };
 
-/** Leaves the runtime's thread pool free for other work, and limits hashing memory to 64 MiB. */
-const atOnceMax = 2;
-const waitingMax = 256;
-/** The limit on queued checks for one source. */
-const waitingOfSourceMax = 32;
-/** A source may send this many wrong passwords in a burst, and one more after each pause. */
+/** The allowance: this many wrong passwords in a burst, and one more after each pause. */
 const wrongMax = 10;
 const pauseMs = 3000;
+/** The pauses after a failed silent check, for its user name and for its whole source. */
+const silentPauseMs = { name: 2000, source: 250 };
+/** How long a request waits for a check. It is less than the default request timeout. */
+const waitMs = 4000;
+/** How long a refused attempt keeps its place. */
+const retryMs = 15_000;
+const tickMs = 50;
+/** Limits on waiting requests. A request beyond them is refused unless its check can start at once. */
+const waitingMax = { node: 8192, source: 1024, credentialsLength: 2048 };
+/** Equal passwords share an attempt, so this also bounds the guesses that can match the attempt of another client. */
+const attemptsOfNameMax = 64;
 const sourcesMax = 10_000;
-/** The size of the password cache. Its entries are digests under a key that only this process has. */
+/** The size of each cache. Its entries are digests under a key that only this process has. */
 const rememberedMax = 10_000;
 
+/** One name and password from one source, with the requests that wait for its verdict. */
+interface Attempt {
+  readonly name: string;
+  readonly password: string;
+  readonly user: User | undefined;
+  readonly memo: string;
+  /** `memo` with the source. */
+  readonly key: string;
+  readonly firstAskedAt: number;
+  state: "waiting" | "triedSilently" | "open";
+  /** Oldest first. */
+  readonly requests: {
+    readonly until: number;
+    readonly resolve: (check: PasswordCheck | Promise<PasswordCheck>) => void;
+  }[];
+}
+
 interface Source {
+  readonly from: string;
   /** When the source regains its full allowance, unless it sends another wrong password. */
   freeAt: number;
-  waiting: number;
-  /** Settles when the last queued check of this source has ended. */
-  last: Promise<unknown>;
+  /** Each running open check reserves one wrong password of the allowance. */
+  openChecks: number;
+  /** When the next silent check may start. Infinite while one runs. */
+  silentAt: number;
+  /** The same for the user names whose silent check has failed. */
+  readonly silentAtOfName: Map<string, number>;
+  readonly attempts: Map<string, Attempt>;
+  requests: number;
 }
 
 export class PasswordChecks {
   private readonly key = randomBytes(32);
-  private readonly remembered = new Set<string>();
-  /** Wrong passwords by source. Repeating one is no new guess, so an outdated client does not block its host. */
-  private readonly rejected = new Set<string>();
-  /** Checks in flight. Concurrent requests with the same password share one check. */
-  private readonly pending = new Map<string, Promise<PasswordCheck>>();
+  private readonly remembered = new Map<string, true>();
+  /** Wrong passwords by source. Repeating one is no new guess, so an outdated client does not slow down its host. */
+  private readonly rejected = new Map<string, true>();
+  /** The attempts that got no check. A client that retries in time keeps its place ahead of newer guesses. */
+  private readonly refused = new Map<string, { readonly firstAskedAt: number; readonly until: number }>();
   private readonly sources = new Map<string, Source>();
-  private readonly queue: (() => void)[] = [];
-  private running = 0;
+  private readonly waitingSources = new Set<Source>();
+  private requests = 0;
+  private isTickScheduled = false;
 
-  /** `now` is a monotonic clock in milliseconds. */
-  constructor(private readonly now: () => number) {}
+  /** `now` is a monotonic clock in milliseconds, and `later` calls back after a short time. */
+  constructor(
+    private readonly now: () => number,
+    private readonly later: (callback: () => void) => void = (callback) => void setTimeout(callback, tickMs),
+  ) {}
 
   /** `user` is undefined if the name is unknown. Rejecting an unknown name takes as long as rejecting a password. */
   check(name: string, password: string, user: User | undefined, from: string): Promise<PasswordCheck> {
     const since = user?.since ?? 0;
     const memo = createHmac("sha256", this.key).update(`${since}\n${name}\n${password}`).digest("base64");
     const key = `${from} ${memo}`;
-    const known = this.pending.get(key);
-    if (known !== undefined) return known;
+    if (this.rejected.has(key)) return Promise.resolve({ kind: "wrong", isSlowed: false });
     const source = this.sourceOf(from);
-    if (source.waiting >= waitingOfSourceMax) return Promise.resolve({ kind: "busy" });
-    source.waiting++;
-    const run = (): Promise<PasswordCheck> => this.compare({ password, memo, key }, user, source);
-    const check = source.last.then(run, run).finally(() => {
-      source.waiting--;
-      this.pending.delete(key);
-    });
-    source.last = check;
-    this.pending.set(key, check);
-    return check;
-  }
-
-  private async compare(
-    { password, memo, key }: { readonly key: string; readonly password: string; readonly memo: string },
-    user: User | undefined,
-    source: Source,
-  ): Promise<PasswordCheck> {
-    const waitMs = source.freeAt - this.now() - (wrongMax - 1) * pauseMs;
-    if (waitMs > 0) return { kind: "barred", waitMs };
-    if (this.remembered.has(memo)) return { kind: "right" };
-    if (this.rejected.has(key)) return { kind: "wrong" };
-    const isBusy = this.queue.length >= waitingMax;
-    if (!isBusy && (await this.verify(password, user))) {
-      remember(this.remembered, memo);
-      return { kind: "right" };
-    }
-    if (!isBusy) remember(this.rejected, key);
-    // "Busy" counts as a guess too: it reveals that the password is not in the cache.
-    source.freeAt = Math.max(source.freeAt, this.now()) + pauseMs;
-    return { kind: isBusy ? "busy" : "wrong" };
-  }
-
-  private async verify(password: string, user: User | undefined): Promise<boolean> {
-    await this.turn();
-    try {
-      return await isPassword(password, user?.digest ?? new Uint8Array(0));
-    } finally {
-      this.running--;
-      this.queue.shift()?.();
-    }
-  }
-
-  private turn(): Promise<void> {
-    if (this.running < atOnceMax && this.queue.length === 0) {
-      this.running++;
-      return Promise.resolve();
-    }
+    if (attemptsOfName(source, name) >= attemptsOfNameMax) return Promise.resolve(this.refusal(source));
+    const now = this.now();
+    const place = this.refused.get(key);
+    const firstAskedAt = place !== undefined && place.until > now ? place.firstAskedAt : now;
+    const attempt = source.attempts.get(key) ?? { name, password, user, memo, key, firstAskedAt, ...unchecked() };
+    const mayWait =
+      this.requests < waitingMax.node &&
+      source.requests < waitingMax.source &&
+      name.length + password.length <= waitingMax.credentialsLength;
+    if (!mayWait && attempt.state !== "open" && attempt.requests.length > 0)
+      return Promise.resolve(this.refusal(source));
     return new Promise((resolve) => {
-      this.queue.push(() => {
-        this.running++;
-        resolve();
-      });
+      source.attempts.set(key, attempt);
+      attempt.requests.push({ until: now + waitMs, resolve });
+      this.count(source, 1);
+      this.startChecks(source);
+      if (!mayWait && attempt.state !== "open") this.answer(source, attempt, this.refusal(source));
+      if (source.attempts.size > 0) this.scheduleTick(source);
     });
+  }
+
+  private startChecks(source: Source): void {
+    while (source.attempts.size > 0) {
+      const now = this.now();
+      const isOpen = this.allowance(source) >= source.openChecks + 1;
+      if (!isOpen && source.silentAt > now) return;
+      const attempt = isOpen ? nextOpen(source) : nextSilent(source, now);
+      if (attempt === undefined) return;
+      this.refused.delete(attempt.key);
+      if (this.remembered.has(attempt.memo)) this.answer(source, attempt, { kind: "right" });
+      else
+        (isOpen ? this.checkOpenly(source, attempt) : this.checkSilently(source, attempt)).catch((error: unknown) =>
+          this.answer(source, attempt, Promise.reject(error as Error)),
+        );
+    }
+  }
+
+  private async checkOpenly(source: Source, attempt: Attempt): Promise<void> {
+    attempt.state = "open";
+    source.openChecks++;
+    const kind = await this.verify(source, attempt).finally(() => source.openChecks--);
+    if (kind === "wrong") remember(this.rejected, attempt.key, true);
+    // "Busy" counts as a guess too: it reveals that the password is not in the cache.
+    if (kind !== "right") source.freeAt = Math.max(source.freeAt, this.now()) + pauseMs;
+    this.answer(source, attempt, kind === "wrong" ? { kind, isSlowed: this.allowance(source) < 1 } : { kind });
+    this.startChecks(source);
+  }
+
+  private async checkSilently(source: Source, attempt: Attempt): Promise<void> {
+    attempt.state = "triedSilently";
+    source.silentAt = Infinity;
+    const kind = await this.verify(source, attempt).finally(() => (source.silentAt = -Infinity));
+    const now = this.now();
+    if (kind === "right") this.answer(source, attempt, { kind });
+    else {
+      source.silentAt = now + silentPauseMs.source;
+      for (const [name, at] of source.silentAtOfName) if (at <= now) source.silentAtOfName.delete(name);
+      source.silentAtOfName.set(attempt.name, now + silentPauseMs.name);
+    }
+    this.startChecks(source);
+  }
+
+  private async verify({ from }: Source, { name, password, user, memo }: Attempt): Promise<"right" | "wrong" | "busy"> {
+    try {
+      if (!(await isPassword(password, user?.digest ?? new Uint8Array(0), { from, user: name }))) return "wrong";
+    } catch (error) {
+      if (error instanceof ProaError && error.code === "OVERLOADED") return "busy";
+      throw error;
+    }
+    remember(this.remembered, memo, true);
+    return "right";
+  }
+
+  /** Answers the first `count` requests of an attempt. The attempt ends with its last request. */
+  private answer(
+    source: Source,
+    attempt: Attempt,
+    check: PasswordCheck | Promise<PasswordCheck>,
+    count = attempt.requests.length,
+  ): void {
+    for (const { resolve } of attempt.requests.splice(0, count)) resolve(check);
+    this.count(source, -count);
+    if (count > 0 && attempt.requests.length === 0) source.attempts.delete(attempt.key);
+  }
+
+  private count(source: Source, requests: number): void {
+    source.requests += requests;
+    this.requests += requests;
+  }
+
+  private scheduleTick(source: Source): void {
+    this.waitingSources.add(source);
+    if (this.isTickScheduled) return;
+    this.isTickScheduled = true;
+    this.later(() => {
+      this.isTickScheduled = false;
+      for (const waiting of this.waitingSources) this.tick(waiting);
+    });
+  }
+
+  /** Starts the checks that have become due, and refuses the requests that have waited too long. */
+  private tick(source: Source): void {
+    this.startChecks(source);
+    const now = this.now();
+    for (const attempt of source.attempts.values()) {
+      const late = attempt.state === "open" ? 0 : attempt.requests.findLastIndex(({ until }) => until <= now) + 1;
+      if (late === 0) continue;
+      const { state, key, firstAskedAt } = attempt;
+      if (state === "waiting") remember(this.refused, key, { firstAskedAt, until: now + retryMs });
+      this.answer(source, attempt, this.refusal(source), late);
+    }
+    if (source.attempts.size > 0) this.scheduleTick(source);
+    else this.waitingSources.delete(source);
+  }
+
+  /** How many more wrong passwords get a verdict now. */
+  private allowance({ freeAt }: Source): number {
+    return wrongMax - Math.max(0, freeAt - this.now()) / pauseMs;
+  }
+
+  private refusal(source: Source): PasswordCheck {
+    return { kind: this.allowance(source) < wrongMax / 2 ? "barred" : "busy" };
   }
 
   private sourceOf(from: string): Source {
     let source = this.sources.get(from);
     if (source !== undefined) return source;
     if (this.sources.size >= sourcesMax) this.forgetSources();
-    source = { freeAt: -Infinity, waiting: 0, last: Promise.resolve() };
+    const never = -Infinity;
+    source = {
+      from,
+      freeAt: never,
+      openChecks: 0,
+      silentAt: never,
+      silentAtOfName: new Map(),
+      attempts: new Map(),
+      requests: 0,
+    };
     this.sources.set(from, source);
     return source;
   }
@@ -121,8 +237,8 @@ export class PasswordChecks {
   /** Evicts idle sources that have their full allowance, and then the oldest sources if the table is still full. */
   private forgetSources(): void {
     const now = this.now();
-    for (const [from, { freeAt, waiting }] of this.sources)
-      if (waiting === 0 && freeAt <= now) this.sources.delete(from);
+    for (const [from, { freeAt, requests }] of this.sources)
+      if (requests === 0 && freeAt <= now) this.sources.delete(from);
     for (const from of this.sources.keys()) {
       if (this.sources.size < sourcesMax) break;
       this.sources.delete(from);
@@ -130,8 +246,33 @@ export class PasswordChecks {
   }
 }
 
-function remember(cache: Set<string>, entry: string): void {
-  cache.add(entry);
-  const [oldest] = cache;
-  if (cache.size > rememberedMax && oldest !== undefined) cache.delete(oldest);
+const unchecked = (): Pick<Attempt, "state" | "requests"> => ({ state: "waiting", requests: [] });
+
+function attemptsOfName({ attempts }: Source, name: string): number {
+  let count = 0;
+  for (const attempt of attempts.values()) if (attempt.name === name) count++;
+  return count;
+}
+
+/** In order of arrival, which does not depend on silent checks, and so does not reveal which names exist. */
+function nextOpen({ attempts }: Source): Attempt | undefined {
+  for (const attempt of attempts.values()) if (attempt.state !== "open") return attempt;
+  return undefined;
+}
+
+/** An unknown name needs no silent check, so guessing at random names delays no user. */
+function nextSilent({ attempts, silentAtOfName }: Source, now: number): Attempt | undefined {
+  let oldest: Attempt | undefined;
+  for (const attempt of attempts.values()) {
+    const { state, user, name, firstAskedAt } = attempt;
+    const isDue = state === "waiting" && user !== undefined && (silentAtOfName.get(name) ?? now) <= now;
+    if (isDue && firstAskedAt < (oldest?.firstAskedAt ?? Infinity)) oldest = attempt;
+  }
+  return oldest;
+}
+
+function remember<T>(cache: Map<string, T>, key: string, value: T): void {
+  cache.set(key, value);
+  const [first] = cache.keys();
+  if (cache.size > rememberedMax && first !== undefined) cache.delete(first);
 }

@@ -1,6 +1,6 @@
 /**
- * Password digests with scrypt (RFC 7914), which is slow and memory-hard, so that guessing is expensive. Hashing runs
- * on the runtime's thread pool, never on the event loop.
+ * Password digests with scrypt (RFC 7914), which is slow and memory-hard, so that guessing is expensive. All hashing
+ * passes `hash_queue.ts`, and fails with OVERLOADED if that queue is full.
  *
  *     digest   u8 1, u8 log2 of N, u8 r, u8 p, 16 random bytes, 32 bytes of scrypt
  *
@@ -8,6 +8,7 @@
  */
 import { randomBytes, scrypt, timingSafeEqual } from "node:crypto";
 import { matchesBcrypt } from "../runtime/bcrypt.ts";
+import { queueHash, type Requester } from "./hash_queue.ts";
 
 export interface Cost {
   readonly log2N: number;
@@ -20,6 +21,7 @@ export const passwordLengthMax = 1024;
 
 /** Takes about 60 ms and 32 MiB. */
 const usualCost: Cost = { log2N: 15, r: 8, p: 1 };
+const unknownRequester: Requester = { from: "", user: null };
 const version = 1;
 const headBytes = 4;
 const saltBytes = 16;
@@ -28,17 +30,21 @@ const hashBytes = 32;
 const bcryptHash = /^\$2[aby]\$(0[4-9]|1[0-6])\$[./A-Za-z\d]{53}$/;
 
 /** The stored form of a password. Each digest is verified at the cost with which it was created. */
-export async function digestOf(password: string, cost = usualCost): Promise<Uint8Array> {
+export async function digestOf(password: string, cost = usualCost, requester = unknownRequester): Promise<Uint8Array> {
   const salt = randomBytes(saltBytes);
-  const hash = await hashOf(password, salt, cost);
+  const hash = await queueHash(requester, () => hashOf(password, salt, cost));
   return new Uint8Array(Buffer.concat([Uint8Array.of(version, cost.log2N, cost.r, cost.p), salt, hash]));
 }
 
 /** Whether `password` matches `digest`. An empty digest takes equally long, so timing does not reveal user names. */
-export async function isPassword(password: string, digest: Uint8Array): Promise<boolean> {
+export function isPassword(password: string, digest: Uint8Array, requester = unknownRequester): Promise<boolean> {
+  return queueHash(requester, () => matches(password, digest));
+}
+
+async function matches(password: string, digest: Uint8Array): Promise<boolean> {
   const text = Buffer.from(digest).toString("latin1");
   if (bcryptHash.test(text)) return matchesBcrypt(password, text);
-  if (password.length > passwordLengthMax) return isPassword("", new Uint8Array(0));
+  if (password.length > passwordLengthMax) return matches("", new Uint8Array(0));
   const [found, log2N = 0, r = 0, p = 0] = digest;
   // Older builds stored any parameters. A digest with invalid or excessive ones matches no password.
   const isAffordable = log2N >= 1 && log2N <= usualCost.log2N && r === usualCost.r && p === usualCost.p;

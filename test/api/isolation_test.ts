@@ -1,6 +1,5 @@
 /** Isolation between users, and the limits on what one request can put into the log or make a node build. */
 import { expect, test } from "bun:test";
-import { PasswordChecks } from "../../src/auth/password_checks.ts";
 import { digestOf, isPassword } from "../../src/auth/passwords.ts";
 import { RpcConnection, type RpcOutcome } from "../../src/client/rpc/connection.ts";
 import { ByteWriter } from "../../src/lib/byte_writer.ts";
@@ -176,19 +175,6 @@ test("a snapshot breaks off when its user loses the role root", () =>
     await send(url, "PATCH /v1/users/reader", { headers, body: { revoke: ["root"] } });
     expect(await ending).toBe("broken off");
   }));
-
-test("concurrent guesses count, and a blocked address gets no verdict on a cached password", async () => {
-  let now = 0;
-  const checks = new PasswordChecks(() => now);
-  const user = { name: "ada", digest: await digestOf("right", { log2N: 4, r: 8, p: 1 }), since: 1, roles: [] };
-  const check = async (password: string, from = "a") => (await checks.check("ada", password, user, from)).kind;
-  for (let i = 0; i < 20; i++) expect(await check("outdated", "b")).toBe("wrong");
-  expect(await check("right", "b")).toBe("right");
-  const verdicts = await Promise.all([...Array.from({ length: 20 }, (_, i) => check(`guess ${i}`)), check("right")]);
-  expect([verdicts.filter((kind) => kind === "wrong").length, verdicts.at(-1)]).toEqual([10, "barred"]);
-  now += 3000;
-  expect(await check("right")).toBe("right");
-});
 
 test("a digest with other scrypt parameters is rejected, and a stored one matches no password", () =>
   withUsers(async (node) => {

@@ -64,6 +64,7 @@ const reaches: Readonly<Record<string, Reach>> = {
 /** Single files that may do what their folder may not. */
 const exceptions: readonly { readonly from: RegExp; readonly to: RegExp; readonly because: string }[] = [
   { from: /^src\/auth\/passwords\.ts$/, to: /^src\/runtime\/bcrypt\.ts$/, because: "only Bun has a native bcrypt" },
+  { from: /^src\/auth\/hash_queue\.ts$/, to: /^node:(os|process)$/, because: "the size of the thread pool" },
   { from: /^src\/lib\/checksum\.ts$/, to: /^node:zlib$/, because: "CRC-32 in native code" },
   { from: /^src\/client\/http\/client\.ts$/, to: /^src\/runtime\/system_clock\.ts$/, because: "pauses between rounds" },
   { from: /^src\/(storage|local)\//, to: /^src\/runtime\/runtime\.ts$/, because: "the port's error class is a value" },
@@ -123,7 +124,6 @@ const packages: readonly { readonly name: string; readonly in: RegExp }[] = [
   { name: "yaml", in: /^cli\/(import|export|commands\/etcd)\// },
   { name: "sorted-btree", in: /^src\/kv\// },
   { name: "s3mini", in: /^src\/service\/backup\/s3_target\.ts$/ },
-  { name: "bcryptjs", in: /^src\/runtime\/bcrypt\.ts$/ },
   { name: "ws", in: /^src\/runtime\// },
   { name: "preact", in: /^src\/ui\/page\// },
   { name: "@preact/signals", in: /^src\/ui\/page\// },

@@ -40,6 +40,7 @@ import {
   unknownCertificate,
   unreadableLease,
   wrongPassword,
+  wrongPasswordOfMany,
 } from "./access_errors.ts";
 import { Caller, type Credentials, type Identity } from "./caller.ts";
 import type { Need } from "./need.ts";
@@ -298,11 +299,11 @@ export class Access {
       case "right":
         return { kind: "user", name, since: user?.since ?? 0, expiresAt: Infinity };
       case "wrong":
-        return { kind: "nobody", problem: wrongPassword() };
+        return { kind: "nobody", problem: check.isSlowed ? wrongPasswordOfMany(from) : wrongPassword() };
       case "busy":
         return { kind: "nobody", problem: busy(), passing: true };
       case "barred":
-        return { kind: "nobody", problem: barred(from, check.waitMs), passing: true };
+        return { kind: "nobody", problem: barred(from), passing: true };
     }
   }
 

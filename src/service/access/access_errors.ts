@@ -18,7 +18,8 @@ export const noUser = (): ProaError => unauthorized("authentication is required"
 
 /** An unknown name gets the same error, so that user names are not revealed. */
 export const wrongPassword = (): ProaError =>
-  unauthorized("the name or the password is wrong", "an administrator can set a new password: proa user passwd NAME");
+  unauthorized(wrongCredentials, "an administrator can set a new password: proa user passwd NAME");
+const wrongCredentials = "the name or the password is wrong";
 
 export const badToken = (): ProaError =>
   unauthorized("the token was not issued by this cluster, or the password has changed", newToken);
@@ -37,13 +38,17 @@ export const unknownCertificate = (name: string, rules: Rules): ProaError =>
     `sign in with --user, or add the user: proa user add ${quoteWord(name)} --no-password${name === "admin" ? " --role root" : ""}${asRoot(rules)}`,
   );
 
-export function barred(from: string, waitMs: number): ProaError {
-  const seconds = Math.ceil(waitMs / 1000);
-  return unauthorized(
-    `too many wrong passwords came from ${from === "" ? "this address" : from}`,
-    `wait ${seconds} s, then try again; a token is not affected`,
-  );
-}
+const tooManyWrong = (from: string): string =>
+  `too many wrong passwords came from ${from === "" ? "this address" : from}`;
+
+export const wrongPasswordOfMany = (from: string): ProaError =>
+  unauthorized(wrongCredentials, `${tooManyWrong(from)}, so further attempts are delayed; a token is not affected`);
+
+/** The password may be right, so the error is retryable. */
+export const barred = (from: string): ProaError =>
+  new ProaError("OVERLOADED", `Cannot check the password: ${tooManyWrong(from)}`, {
+    hint: "try again with the same password; a token is not affected",
+  });
 
 export const busy = (): ProaError =>
   new ProaError("OVERLOADED", "Cannot check the password: too many are being checked", {

@@ -112,13 +112,13 @@ export async function disableUsers(call: Call): Promise<void> {
  * The digest of a password. Empty for null, when the user has only a certificate. Throws INVALID_REQUEST for an invalid
  * password.
  */
-export async function digestOfPassword(password: string | null): Promise<Uint8Array> {
+export async function digestOfPassword(password: string | null, caller?: Caller): Promise<Uint8Array> {
   if (password === null) return new Uint8Array(0);
   if (password === "")
     throw invalidRequest("set the password", "it is empty", "for a user with a certificate send null");
   if (password.length > passwordLengthMax)
     throw invalidRequest("set the password", `it has more than ${passwordLengthMax} characters`);
-  return digestOf(password);
+  return digestOf(password, undefined, caller);
 }
 
 /** Authentication protects nothing while a node accepts unauthenticated peers on its replicate port. */

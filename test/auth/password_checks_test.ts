@@ -1,0 +1,111 @@
+/** Guessing from an address that other clients share, in virtual time. */
+import { expect, test } from "bun:test";
+import { PasswordChecks } from "../../src/auth/password_checks.ts";
+import { digestOf, isPassword } from "../../src/auth/passwords.ts";
+import { barred } from "../../src/service/access/access_errors.ts";
+
+const digest = await digestOf("right", { log2N: 1, r: 8, p: 1 });
+
+/** One source. Every name exists, unless it starts with `unknown`. */
+class Proxy {
+  now = 0;
+  /** The verdicts that have arrived. */
+  readonly verdicts: string[] = [];
+  private ticks: (() => void)[] = [];
+  private readonly checks = new PasswordChecks(
+    () => this.now,
+    (tick) => this.ticks.push(tick),
+  );
+
+  /** The returned object gets its `kind` with the verdict. */
+  ask(name: string, password: string, from = "proxy"): { kind?: string } {
+    const user = name.startsWith("unknown") ? undefined : { name, digest, since: 1, roles: [] };
+    const outcome: { kind?: string } = {};
+    void this.checks.check(name, password, user, from).then(({ kind }) => this.verdicts.push((outcome.kind = kind)));
+    return outcome;
+  }
+
+  count(kind: string): number {
+    return this.verdicts.filter((verdict) => verdict === kind).length;
+  }
+
+  /** Advances the time in steps, after each of which the running checks finish. */
+  async pass(ms: number, eachStep: () => void = () => undefined): Promise<void> {
+    for (const end = this.now + ms; ; this.now += 250) {
+      eachStep();
+      for (const tick of this.ticks.splice(0)) tick();
+      await this.settle();
+      if (this.now >= end) return;
+    }
+  }
+
+  /** Hashes take turns, so these finish after the checks that are running. */
+  async settle(rounds = 4): Promise<void> {
+    for (let i = 0; i < rounds; i++) await isPassword("", digest);
+  }
+
+  async useUpAllowance(): Promise<void> {
+    for (let i = 0; i < 10; i++) this.ask("eve", `first ${i}`);
+    await this.settle(12);
+    expect(this.verdicts.splice(0)).toEqual(Array<string>(10).fill("wrong"));
+  }
+}
+
+test("repeating a wrong password is no new guess", async () => {
+  const proxy = new Proxy();
+  for (let i = 0; i < 20; i++) {
+    proxy.ask("ada", "outdated");
+    await proxy.settle();
+  }
+  expect(proxy.count("wrong")).toBe(20);
+});
+
+test("guesses at other names, known or not, do not keep a right password out", async () => {
+  const proxy = new Proxy();
+  await proxy.useUpAllowance();
+  for (let i = 0; i < 2000; i++) proxy.ask(i % 2 === 0 ? "eve" : `unknown ${i}`, `guess ${i}`);
+  await proxy.pass(500);
+  proxy.ask("ada", "right"); // no room to wait, but its check runs
+  await proxy.settle();
+  const retry = proxy.ask("ada", "right");
+  await proxy.settle();
+  expect([retry.kind, proxy.count("wrong")]).toEqual(["right", 0]);
+});
+
+test("a client that retries overtakes continuing guesses at its own name, which get few verdicts", async () => {
+  const proxy = new Proxy();
+  await proxy.useUpAllowance();
+  let guesses = 0;
+  const guess = (): void => void [1, 2].map(() => proxy.ask("ada", `guess ${guesses++}`));
+  await proxy.pass(4000, guess);
+  let login = proxy.ask("ada", "right");
+  await proxy.pass(7000, () => {
+    guess();
+    if (login.kind === "barred") login = proxy.ask("ada", "right");
+  });
+  expect(login.kind).toBe("right");
+  expect(proxy.count("wrong")).toBeLessThanOrEqual(3);
+  expect(barred("proxy").code).toBe("OVERLOADED");
+});
+
+test("a cached password among many guesses gets no verdict, at one name or across names", async () => {
+  const names = Array.from({ length: 20 }, (_, i) => `user ${i}`);
+  for (const guesses of [names.map((word) => ["ada", word]), names.map((name) => [name, "guess"])]) {
+    const proxy = new Proxy();
+    proxy.ask("ada", "right", "elsewhere");
+    await proxy.settle();
+    proxy.verdicts.length = 0;
+    await proxy.useUpAllowance();
+    for (const [name = "", password = ""] of guesses) proxy.ask(name, password);
+    const right = proxy.ask("ada", "right");
+    await proxy.pass(4000);
+    expect([right.kind, proxy.count("wrong")]).toEqual(["barred", 1]);
+  }
+});
+
+test("many users of one source can sign in at once", async () => {
+  const proxy = new Proxy();
+  for (let i = 0; i < 100; i++) proxy.ask(`user ${i}`, "right");
+  await proxy.settle(110);
+  expect(proxy.count("right")).toBe(100);
+});
