@@ -4,8 +4,18 @@ import { mutant, type Mutant } from "./mutant.ts";
 export const slicesMutants: readonly Mutant[] = [
   mutant("a part of a heavy command shows before the rest", {
     file: "src/kv/store.ts",
-    find: "const before = this.underWay?.before;",
-    replace: "const before = undefined as StoreBefore | undefined;",
+    find: "const before = this.underWay?.before ?? null;",
+    replace: "const before = null;",
+  }),
+  mutant("a long read reports the index at which it ended", {
+    file: "src/kv/long_read.ts",
+    find: "return this.attempt?.index ?? this.current().appliedIndex;",
+    replace: "return this.current().appliedIndex;",
+  }),
+  mutant("an entry ends with its first slice", {
+    file: "src/kv/application.ts",
+    find: "if (pace.isSpent) return false;",
+    replace: "if (pace.isSpent) return true;",
   }),
   mutant("a long listing ends with its first call", {
     file: "src/kv/range_page.ts",

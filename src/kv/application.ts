@@ -8,7 +8,7 @@ import { type CommandCursor, decodeLease, writeResult } from "../wire/mod.ts";
 import { type ResultDraft, applyCommand, applyToKey } from "./commands.ts";
 import { prefetchFor } from "./memory/mod.ts";
 import type { StoreState } from "./store_state.ts";
-import { Pace, type Work } from "./work.ts";
+import { commandCost, type Pace, type Work } from "./work.ts";
 
 /** Limit on the query results of all transactions in one entry. Bytes. */
 const resultsBytesMax = 64 * 1024 * 1024;
@@ -18,13 +18,16 @@ export function applyToKeys(
   { keys }: StoreState,
   commands: CommandCursor,
   { result, results }: { readonly result: ResultDraft; readonly results: ByteWriter | null },
+  pace: Pace,
 ): void {
   const prefetch = prefetchFor(commands.commands, keys);
-  while (commands.next()) {
+  let count = 0;
+  for (; commands.next(); count++) {
     prefetch?.step();
     applyToKey(keys, commands, result);
     if (results !== null) writeResult(results, result);
   }
+  pace.spend(count * commandCost);
 }
 
 /** Rejects commands that were authorized under outdated access rules. They must be authorized again. */
@@ -59,7 +62,6 @@ export function newResult(): ResultDraft {
 
 export class Application {
   private readonly prefetch: ReturnType<typeof prefetchFor>;
-  private readonly pace = new Pace();
   private readonly result = newResult();
   /** The remaining work of the current command. */
   private work: Work | null = null;
@@ -69,21 +71,24 @@ export class Application {
     private readonly state: StoreState,
     private readonly of: { readonly index: Index; readonly stamp: number; readonly commands: CommandCursor },
     private readonly results: ByteWriter | null,
+    private readonly pace: Pace,
   ) {
     this.prefetch = prefetchFor(of.commands.commands, state.keys);
   }
 
-  /** Runs until about `keysMax` keys have been touched. Returns whether all commands have been applied. */
-  run(keysMax: number): boolean {
+  /** Runs until the slice is over. Returns whether all commands have been applied. */
+  run(): boolean {
     const { state, prefetch, pace, result, results } = this;
     const { commands, index, stamp } = this.of;
-    pace.begin(keysMax);
     if (!this.goOn()) return false;
-    while (commands.next()) {
+    while (!commands.isAtEnd) {
+      if (pace.isSpent) return false;
+      commands.next();
       prefetch?.step();
       // Checked for each command, because a command can change the access rules.
       if (state.rules.isOutdated(stamp) && !isOfLeader(commands)) {
         skip(state.keys.revision, result);
+        pace.spend(1);
         if (results !== null) writeResult(results, result);
         continue;
       }

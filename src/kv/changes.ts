@@ -13,13 +13,14 @@ import {
 } from "../wire/mod.ts";
 import type { ReadableChanges, ReadableKeys } from "./readable_keys.ts";
 import { lowerBound, noRow, type Row, upperBound } from "./memory/mod.ts";
+import type { Pace } from "./work.ts";
 
 /** Stops before the change that would exceed the response size limit, but always includes the first change. */
-export function answerChanges(keys: ReadableKeys, query: ChangesQuery, answers: ByteWriter): void {
+export function answerChanges(keys: ReadableKeys, query: ChangesQuery, answers: ByteWriter, pace: Pace): void {
   const { history, revision } = keys;
   const { compactedRevision } = history;
   if (query.extended === true && query.from.revision === compactedRevision && keys.compactedKeys.keys.length > 0)
-    return answerCompactedRevision(keys, query, answers);
+    return answerCompactedRevision(keys, query, answers, pace);
   if (query.from.revision <= compactedRevision) {
     writeUnreadable(answers, { revision, asked: query.from.revision, compactedRevision });
     return;
@@ -38,11 +39,12 @@ export function answerChanges(keys: ReadableKeys, query: ChangesQuery, answers: 
     if (changes.length > 0 && bytes > changesAnswerBytesMax) break;
     changes.push(query.extended === true ? withAliases(keys, change) : change);
   }
+  pace.spend(offset - begin);
   writeChangesAnswer(answers, { revision, next: placeOf(keys, offset, query.from), changes });
 }
 
 /** The versions that these changes replaced are compacted, so no change has a previous version. */
-function answerCompactedRevision(keys: ReadableKeys, query: ChangesQuery, answers: ByteWriter): void {
+function answerCompactedRevision(keys: ReadableKeys, query: ChangesQuery, answers: ByteWriter, pace: Pace): void {
   const { from, only } = query;
   const { keys: changed } = keys.compactedKeys;
   const [start, end] = [keyText(query.start), query.end === null ? null : keyText(query.end)];
@@ -60,6 +62,7 @@ function answerCompactedRevision(keys: ReadableKeys, query: ChangesQuery, answer
     bytes += changeBytes(change);
     changes.push(withAliases(keys, change));
   }
+  pace.spend(skip - from.skip);
   const next = skip < changed.length ? { ...from, skip } : { revision: from.revision + 1, skip: 0 };
   writeChangesAnswer(answers, { revision: keys.revision, next, changes });
 }

@@ -16,7 +16,6 @@ import {
   decodeLevel,
   decodeOnce,
   decodeRecordChanges,
-  decodeRules,
   decodeSettings,
   decodeSpaceChange,
   decodeWithin,
@@ -28,6 +27,7 @@ import {
   type Once,
   rangeAnswerBytesMax,
   retainsChanges,
+  rulesChangesIn,
   rulesProblemBody,
   spaceIdBody,
   spaceProblemBody,
@@ -41,13 +41,16 @@ import { deleteRange } from "./range_delete.ts";
 import { Spaces } from "./spaces.ts";
 import type { StoreState } from "./store_state.ts";
 import { applyTxn } from "./txn.ts";
-import type { Pace, Work } from "./work.ts";
+import { commandCost, costOfCoding, costOfCopying, type Pace, paced, type Work } from "./work.ts";
 
 /** A mutable result, reused for each command. */
 export type ResultDraft = { -readonly [Name in keyof CommandResult]: CommandResult[Name] };
 
 /** Limit on the query results of one transaction, the same as for a range page. Bytes. */
 const txnAnswerBytesMax = rangeAnswerBytesMax;
+
+/** The least cost of a command that is not a single-key command. */
+const compoundCommandCost = 4 * commandCost;
 
 /** The context in which a command is applied. */
 export interface Circumstances {
@@ -72,6 +75,7 @@ export function applyCommand(
 ): Work | null {
   if (command.kind !== "put" && command.kind !== "delete") return workOn(state, command, result, at);
   applyToKey(state.keys, command, result);
+  at.pace.spend(commandCost + costOfCopying(command.keyLength + command.restLength));
   return null;
 }
 
@@ -87,6 +91,7 @@ function* workOn(state: StoreState, command: CommandCursor, result: ResultDraft,
   result.body = undefined;
   const { keys } = state;
   const { pace } = at;
+  pace.spend(compoundCommandCost + costOfCoding(command.restLength));
   switch (command.kind) {
     case "put":
     case "delete":
@@ -112,7 +117,7 @@ function* workOn(state: StoreState, command: CommandCursor, result: ResultDraft,
       finish(result, 0);
       break;
     case "rules": {
-      const after = state.rules.after(decodeRules(command.body()));
+      const after = yield* paced(state.rules.afterInSteps(rulesChangesIn(command.body())), pace);
       finish(result, 0);
       if (after instanceof Rules) state.rules = after;
       else {
@@ -122,6 +127,7 @@ function* workOn(state: StoreState, command: CommandCursor, result: ResultDraft,
       break;
     }
     case "records":
+      pace.spend(state.records.size);
       changeRecords(state, command.body(), result);
       break;
     case "space":
@@ -132,6 +138,7 @@ function* workOn(state: StoreState, command: CommandCursor, result: ResultDraft,
       const { rules } = state;
       const user = rules.users.get(name);
       const rights = user === undefined ? Rights.none : rules.rightsOf(user, defaultSpace);
+      pace.spend(user?.roles.length ?? 0);
       const work = applyCommand(state, inner, result, rules.enabled ? { ...at, rights } : at);
       if (work !== null) yield* work;
       break;
@@ -220,11 +227,12 @@ function* forbiddenKey(
     const page: string[] = [];
     const { room } = pace;
     attached.visit(start, (key) => page.push(key) <= room);
+    pace.spend(page.length);
     if (kind === "renew" && page.some(mayWrite)) return null;
     first ??= page.find((key) => !mayWrite(key)) ?? null;
     if (page.length <= room || (kind === "revoke" && first !== null)) return first;
     start = page.at(-1) ?? "";
-    if (pace.isOver(room)) yield;
+    if (pace.isSpent) yield;
   }
 }
 
@@ -241,6 +249,7 @@ function* applyOnce(state: StoreState, body: Uint8Array, result: ResultDraft, at
   switch (remembered.kind) {
     case "answered":
       result.body = remembered.answer;
+      at.pace.spend(costOfCopying(remembered.answer.length));
       return;
     case "expired":
       result.status = "requestExpired";
@@ -274,6 +283,7 @@ function* runAll(state: StoreState, { commands, origin }: Once, at: Circumstance
   const results = new ByteWriter();
   const result: ResultDraft = { status: "ok", revision: 0, modRevision: 0, changed: 0, body: undefined };
   for (const command = new CommandCursor(commands); command.next();) {
+    if (at.pace.isSpent) yield;
     const work = applyCommand(state, command, result, {
       ...at,
       answerBytesMax: txnAnswerBytesMax - results.length,

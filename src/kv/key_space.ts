@@ -28,7 +28,7 @@ import {
 } from "./memory/mod.ts";
 import { Leases } from "./leases.ts";
 import { recordHash, StateHash } from "./state_hash.ts";
-import type { Pace, Work } from "./work.ts";
+import { inSteps, type Pace, type Work } from "./work.ts";
 import { CompactedKeys } from "./compacted_keys.ts";
 
 /** The extra cost of deleting a key that must be detached from its lease, in plain key deletions. */
@@ -201,9 +201,8 @@ export class KeySpace {
     if (target <= this.history.compactedRevision) return;
     this.history.compactTo(target);
     this.compactedKeys = new CompactedKeys();
-    for (let room = pace.room; this.dropChanges(room, retain) === room; room = pace.room) if (pace.isOver(room)) yield;
-    const { aliases } = this.leases;
-    for (let room = pace.room; aliases.compact(target, room) === room; room = pace.room) if (pace.isOver(room)) yield;
+    yield* inSteps((room) => this.dropChanges(room, retain), pace);
+    yield* inSteps((room) => this.leases.aliases.compact(target, room), pace);
     this.versions.tidy();
   }
 
@@ -278,12 +277,13 @@ export class KeySpace {
    * Counts the keys of `range` at a readable revision: the current count, corrected by the changes since then. Returns
    * null if there are more than `changesMax` such changes, or if a scan of the range is cheaper.
    */
-  countAt(revision: number, range: KeyRange, changesMax: number): number | null {
+  countAt(revision: number, range: KeyRange, changesMax: number, pace: Pace): number | null {
     const { history, table, versions } = this;
     const bounds = this.bounds(range);
     let count = this.order.count(bounds);
     const first = history.firstFrom(revision + 1);
     if (history.length - first > Math.min(changesMax, count + this.deletedKeys.count(bounds))) return null;
+    pace.spend(history.length - first);
     for (let offset = first; offset < history.length; offset++) {
       const change = history.at(offset);
       const isDelete = versions.isTombstone(change);

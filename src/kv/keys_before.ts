@@ -1,8 +1,9 @@
-/** The keys and their history as of before the entry that is being applied. Newer changes are hidden. */
+/** The keys and their history as of before one or more entries. Newer changes are hidden. */
 import type { KeyRange } from "../wire/mod.ts";
 import type { KeySpace } from "./key_space.ts";
 import type { ReadableChanges, ReadableKeys, VisitKey } from "./readable_keys.ts";
 import type { Row } from "./memory/mod.ts";
+import type { Pace } from "./work.ts";
 
 export class KeysBefore implements ReadableKeys {
   readonly revision: number;
@@ -75,8 +76,8 @@ export class KeysBefore implements ReadableKeys {
     this.keys.scanAt(this.revision, range, visit);
   }
 
-  countAt(revision: number, range: KeyRange, changesMax: number): number | null {
-    return this.keys.countAt(revision, range, changesMax);
+  countAt(revision: number, range: KeyRange, changesMax: number, pace: Pace): number | null {
+    return this.keys.countAt(revision, range, changesMax, pace);
   }
 
   scanAt(revision: number, range: KeyRange, visit: VisitKey): void {

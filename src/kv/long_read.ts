@@ -1,46 +1,69 @@
 /**
- * A read that spans several calls. A listing at an old revision must skip every key created or deleted since, possibly
- * millions, and entries may be applied between calls. The last call still serves all queries of the request from a
- * single state.
+ * A read that spans several slices, with entries applied between them. It serves all queries from the state at which it
+ * began. Only leases, which have no history, are read from the current state.
  */
-import type { RangeQuery } from "../wire/mod.ts";
-import { RangePage } from "./range_page.ts";
-import type { ReadableKeys } from "./readable_keys.ts";
+import { ByteWriter } from "../lib/byte_writer.ts";
+import type { Index } from "../raft/mod.ts";
+import { type ReadEnd, Reading, type ReadOptions, type ReadSource } from "./reading.ts";
+import { markOf, StoreBefore } from "./store_before.ts";
+import type { StoreState } from "./store_state.ts";
 import { Pace } from "./work.ts";
 
+/** After this many attempts were overtaken by compactions or snapshots, the read runs to its end in one call. */
+const overtakenMax = 3;
+
+interface Attempt {
+  readonly index: Index;
+  readonly state: StoreState;
+  readonly before: StoreBefore;
+  readonly reading: Reading;
+  readonly answers: ByteWriter;
+}
+
 export class LongRead {
-  private readonly pace = new Pace();
-  /** The pages of listings at old revisions, by the offset of their query in the request. */
-  private readonly pages = new Map<number, RangePage>();
-  /** The page that is still incomplete. */
-  private open: { readonly page: RangePage; readonly revision: number } | null = null;
+  private attempt: Attempt | null = null;
+  private overtaken = 0;
 
-  /** Starts the first call, which may skip about `keysMax` keys. The pages are valid only for this `table`. */
   constructor(
-    readonly table: ReadableKeys["table"],
-    keysMax: number,
-  ) {
-    this.pace.begin(keysMax);
+    private readonly queries: Uint8Array,
+    private readonly current: () => ReadSource & { readonly appliedIndex: Index },
+  ) {}
+
+  /** The index of the last entry that the responses reflect. */
+  get index(): Index {
+    return this.attempt?.index ?? this.current().appliedIndex;
   }
 
-  /** Starts another call. Returns whether the queries can now be served, starting again from the first. */
-  resume(keys: ReadableKeys, keysMax: number): boolean {
-    const { open, pace } = this;
-    pace.begin(keysMax);
-    // A revision that was compacted meanwhile gets the "compacted" response.
-    if (open !== null && open.revision >= keys.history.compactedRevision && !open.page.find(keys, pace)) return false;
-    this.open = null;
-    return true;
+  /** Runs one slice. Call it again while it returns `unfinished`. Only the last call appends to `answers`. */
+  step(answers: ByteWriter, options: ReadOptions): ReadEnd {
+    if (options.pace?.isSpent === true) return "unfinished";
+    const { state, isApplying } = this.current();
+    if (this.attempt !== null && this.attempt.state !== state) return this.startOver();
+    const isFirst = this.attempt === null;
+    const attempt = (this.attempt ??= this.begin());
+    const { before, reading } = attempt;
+    const isUnpaced = this.overtaken >= overtakenMax;
+    const end = reading.run(
+      { state, before, isApplying },
+      isUnpaced ? { ...options, pace: new Pace(Infinity) } : options,
+    );
+    if (end === "unsettled" && !isFirst) return reading.isAtLeases ? "unfinished" : this.startOver();
+    // Most reads end long before their revision is compacted, so only a later attempt delays compaction.
+    if (end === "unfinished" && this.overtaken > 0) options.onPage?.(before.mark.revision);
+    if (end === "answered") answers.bytes(attempt.answers.peek());
+    return end;
   }
 
-  /** The page for the query at offset `place`, or null if it needs another call. */
-  page(place: number, query: RangeQuery, keys: ReadableKeys): RangePage | null {
-    const page = this.pages.get(place) ?? new RangePage(query);
-    const isComplete = page.find(keys, this.pace);
-    if (query.revision !== null) {
-      this.pages.set(place, page);
-      if (!isComplete) this.open = { page, revision: query.revision };
-    }
-    return isComplete ? page : null;
+  private begin(): Attempt {
+    const { state, before, appliedIndex: index } = this.current();
+    const answers = new ByteWriter();
+    const reading = new Reading(this.queries, answers);
+    return { index, state, before: before ?? new StoreBefore(markOf(state), state), reading, answers };
+  }
+
+  private startOver(): ReadEnd {
+    this.attempt = null;
+    this.overtaken++;
+    return "unfinished";
   }
 }

@@ -4,8 +4,9 @@
  *     store.ts            applies entries and serves queries; state_machine.ts is its interface
  *     application.ts      the commands of one entry, in order; work.ts: slicing of expensive commands
  *     commands.ts         the semantics of each command, with range_delete.ts, txn.ts and lease_commands.ts
+ *     reading.ts          the queries of one request, in order
  *     queries.ts          gets and key history; range_page.ts: listings; changes.ts: watches; lease_queries.ts
- *     long_read.ts        listings that skip many keys, collected in several steps
+ *     long_read.ts        requests that take several slices
  *     range_cursor.ts     ranges of any size, read in place
  *     store_before.ts     what queries see while an entry is applied in slices; keys_before.ts: its keys
  *
@@ -30,3 +31,4 @@ export { type ClusterRecord, Records, recordsBytesMax } from "./records.ts";
 export { Spaces, spacesMax } from "./spaces.ts";
 export type * from "./state_machine.ts";
 export * from "./store.ts";
+export { Pace } from "./work.ts";

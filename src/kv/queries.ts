@@ -13,6 +13,7 @@ import {
 } from "../wire/mod.ts";
 import type { ReadableKeys, VisitKey } from "./readable_keys.ts";
 import { noRow } from "./memory/mod.ts";
+import type { Pace } from "./work.ts";
 
 export function answerGet(keys: ReadableKeys, query: GetQuery, answers: ByteWriter): void {
   const { revision } = keys;
@@ -43,10 +44,10 @@ export function answerHistory(keys: ReadableKeys, query: HistoryQuery, answers: 
 }
 
 /** Counts the keys of a range, or of its first part. Returns whether more remain to be counted. */
-export function answerCount(keys: ReadableKeys, query: CountQuery, answers: ByteWriter): boolean {
+export function answerCount(keys: ReadableKeys, query: CountQuery, answers: ByteWriter, pace: Pace): boolean {
   const revision = query.revision ?? keys.revision;
   if (!isReadable(keys, revision, answers)) return false;
-  const total = keys.countAt(revision, query, countedKeysMax);
+  const total = keys.countAt(revision, query, countedKeysMax, pace);
   if (total !== null) {
     writeCountAnswer(answers, { revision: keys.revision, count: total, next: null });
     return false;
@@ -61,6 +62,7 @@ export function answerCount(keys: ReadableKeys, query: CountQuery, answers: Byte
     return false;
   };
   keys.scanAt(revision, query, visit);
+  pace.spend(visited);
   writeCountAnswer(answers, { revision: keys.revision, count, ...rest });
   return rest.next !== null;
 }

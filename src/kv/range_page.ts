@@ -1,29 +1,39 @@
 /**
- * Collects one page of a listing. A listing at an old revision must skip every key created or deleted since, possibly
- * millions, so the page is collected in steps. Entries may be applied between steps.
+ * Writes one page of a listing in steps. A page may hold 200,000 keys, and a listing at an old revision must also skip
+ * every key created or deleted since, possibly millions. Entries may be applied between steps.
  */
 import type { ByteWriter } from "../lib/byte_writer.ts";
 import { successor } from "../lib/key_order.ts";
-import { rangeAnswerBytesMax, rangeItemBytes, type RangeQuery, writeRangeAnswer } from "../wire/mod.ts";
+import {
+  beginRangeAnswer,
+  endRangeAnswer,
+  rangeAnswerBytesMax,
+  rangeItemBytes,
+  type RangeQuery,
+  writeRangeItem,
+} from "../wire/mod.ts";
 import { type KeyNumber, noRow, type Row } from "./memory/mod.ts";
 import type { ReadableKeys } from "./readable_keys.ts";
-import type { Pace } from "./work.ts";
+import { costOfCopying, type Pace } from "./work.ts";
 
 export class RangePage {
-  /** The versions on the page. */
-  private readonly rows: Row[] = [];
-  /** Their size in the response. */
+  /** Where the response begins in `answers`. */
+  private readonly offset: number;
+  private count = 0;
+  /** The size of the items in the response. */
   private bytes = 0;
   private isFull = false;
-  /** The first key that was not visited; null once the page is complete. */
-  private next: Uint8Array | null;
+  /** The first key that was not visited. */
+  private next: Uint8Array;
 
-  constructor(private readonly query: RangeQuery) {
+  /** Nothing else may be appended to `answers` until the page is complete. */
+  constructor(
+    private readonly query: RangeQuery,
+    private readonly answers: ByteWriter,
+    storeRevision: number,
+  ) {
     this.next = query.start;
-  }
-
-  private get isComplete(): boolean {
-    return this.next === null;
+    this.offset = beginRangeAnswer(answers, storeRevision);
   }
 
   /** Whether other keys follow those of the page. */
@@ -32,38 +42,35 @@ export class RangePage {
   }
 
   /**
-   * Scans until the page is complete or `pace` runs out; only keys that do not exist at the revision count against
-   * `pace`. Returns whether the page is complete. `keys` may have changed since the last step, but the revision must
-   * still be readable.
+   * Scans until the page is complete, `pace` runs out, or the items exceed `bytesMax`. Returns whether the page is
+   * complete. `keys` must show the same state in each step.
    */
-  find(keys: ReadableKeys, pace: Pace | null): boolean {
+  fill(keys: ReadableKeys, pace: Pace, bytesMax = Infinity): boolean {
     const { query, next: start } = this;
-    if (start === null) return true;
-    this.next = null;
     const visit = (key: KeyNumber, row: Row): boolean => {
-      if (row !== noRow) return this.add(keys, key, row);
-      if (pace?.isOver(1) !== true) return true;
+      const { bytes } = this;
+      if (row !== noRow && !this.add(keys, key, row)) return false;
+      const cost = 1 + costOfCopying(this.bytes - bytes) + keys.versions.takeSkipped();
+      if (!pace.isOver(cost) && this.bytes <= bytesMax) return true;
       this.next = successor(keys.table.bytes(key));
       return false;
     };
     if (query.revision === null) keys.scan({ start, end: query.end }, visit);
     else keys.scanAt(query.revision, { start, end: query.end }, visit);
-    return this.isComplete;
+    if (this.next !== start) return false;
+    endRangeAnswer(this.answers, this.offset, { count: this.count, more: this.isFull });
+    return true;
   }
 
   /** Stops at the query's limit or the response size limit, but always includes the first item. */
   private add({ table, versions }: ReadableKeys, key: KeyNumber, row: Row): boolean {
-    const { rows, query } = this;
+    const { count, query } = this;
     const valueLength = query.keysOnly ? 0 : versions.rows.length(row);
     this.bytes += rangeItemBytes({ keyLength: table.length(key), valueLength });
-    this.isFull = rows.length === query.limit || (rows.length > 0 && this.bytes > rangeAnswerBytesMax);
-    if (!this.isFull) rows.push(row);
-    return !this.isFull;
-  }
-
-  /** Appends the complete page. */
-  write({ table, versions, revision }: ReadableKeys, answers: ByteWriter): void {
-    const items = this.rows.map((row) => ({ key: table.bytes(versions.rows.key(row)), state: versions.state(row) }));
-    writeRangeAnswer(answers, { revision, more: this.isFull, items }, this.query);
+    this.isFull = count === query.limit || (count > 0 && this.bytes > rangeAnswerBytesMax);
+    if (this.isFull) return false;
+    writeRangeItem(this.answers, table.place(key), versions.show(row), query);
+    this.count++;
+    return true;
   }
 }

@@ -1,6 +1,7 @@
 /** The read interface of a key space, either current or as of before the entry that is being applied. */
 import type { KeyRange } from "../wire/mod.ts";
 import type { KeyNumber, KeyTable, Row, Versions } from "./memory/mod.ts";
+import type { Pace } from "./work.ts";
 
 /** Returns whether to continue. `row` is `noRow` for a key that does not exist at the revision being read. */
 export type VisitKey = (key: KeyNumber, row: Row) => boolean;
@@ -37,5 +38,5 @@ export interface ReadableKeys {
   scan(range: KeyRange, visit: VisitKey): void;
   scanAt(revision: number, range: KeyRange, visit: VisitKey): void;
   /** Counts without a scan, from at most `changesMax` changes since `revision`. Null if the range must be scanned. */
-  countAt(revision: number, range: KeyRange, changesMax: number): number | null;
+  countAt(revision: number, range: KeyRange, changesMax: number, pace: Pace): number | null;
 }

@@ -18,9 +18,12 @@ export interface ClusterRecord {
 /** All records together. The limit decides which commands take effect, so it must be the same on every node. */
 export const recordsBytesMax = 1024 * 1024;
 
+/** The size of an encoding without records. */
+const headBytes = 8;
+
 /** An immutable set of records. Each change produces a new set, so callers can cache by identity. */
 export class Records {
-  static readonly none = new Records(0, new Map());
+  static readonly none = new Records(0, new Map(), headBytes);
 
   private checksum: number | undefined;
 
@@ -29,7 +32,13 @@ export class Records {
     readonly revision: number,
     /** The order of insertion is the same on every node, and images preserve it. */
     private readonly byName: ReadonlyMap<string, ClusterRecord>,
+    /** The size of the encoding. */
+    private readonly bytes: number,
   ) {}
+
+  get size(): number {
+    return this.byName.size;
+  }
 
   get(name: string): ClusterRecord | null {
     return this.byName.get(name) ?? null;
@@ -44,13 +53,15 @@ export class Records {
   after(changes: readonly RecordChange[]): Records | "conflict" | "full" {
     const revision = this.revision + 1;
     const byName = new Map(this.byName);
+    let { bytes } = this;
     for (const { name, value, ifRevision } of changes) {
       if (ifRevision !== undefined && ifRevision !== (this.get(name)?.revision ?? 0)) return "conflict";
+      bytes -= bytesOf(byName.get(name));
       if (value === null) byName.delete(name);
       else byName.set(name, { name, value, revision });
+      bytes += bytesOf(byName.get(name));
     }
-    const next = new Records(revision, byName);
-    return next.encode().length > recordsBytesMax ? "full" : next;
+    return bytes > recordsBytesMax ? "full" : new Records(revision, byName, bytes);
   }
 
   encode(): Uint8Array {
@@ -73,11 +84,20 @@ export class Records {
       if (record.revision > revision || byName.has(record.name)) throw new CorruptError("invalid cluster record");
       byName.set(record.name, record);
     }
-    return new Records(revision, byName);
+    return new Records(
+      revision,
+      byName,
+      byName.values().reduce((sum, record) => sum + bytesOf(record), headBytes),
+    );
   }
 
   /** The contribution to the state hash. Empty until the first record, so that older builds compute the same hash. */
   hashNumbers(): readonly number[] {
     return this.revision === 0 ? [] : [this.revision, (this.checksum ??= crc32(this.encode()))];
   }
+}
+
+/** The encoded size of a record; 0 if there is none. */
+function bytesOf(record: ClusterRecord | undefined): number {
+  return record === undefined ? 0 : 2 + Buffer.byteLength(record.name) + 2 + Buffer.byteLength(record.value) + 8;
 }

@@ -7,6 +7,7 @@ import type { ByteReader } from "../lib/byte_reader.ts";
 import { ByteWriter } from "../lib/byte_writer.ts";
 import { crc32 } from "../lib/checksum.ts";
 import { CorruptError } from "../lib/errors.ts";
+import { SortedMap } from "../lib/sorted_map.ts";
 import type { GroupId, NodeId } from "../raft/mod.ts";
 import { defaultSpace, readSpace, type Space, type SpaceChange, type SpaceProblem, writeSpace } from "../wire/mod.ts";
 
@@ -17,11 +18,10 @@ import { defaultSpace, readSpace, type Space, type SpaceChange, type SpaceProble
 export const spacesMax = 4_000;
 
 export class Spaces {
-  static readonly none = new Spaces(0, 1, []);
+  static readonly none = Spaces.of(0, 1, []);
 
   /** Built lazily. */
-  private ids: ReadonlyMap<GroupId, Space> | undefined;
-  private names: ReadonlyMap<string, Space> | undefined;
+  private listed: readonly Space[] | undefined;
   private checksum: number | undefined;
 
   private constructor(
@@ -29,17 +29,25 @@ export class Spaces {
     readonly revision: number,
     /** The id of the next space. Ids only increase, so a lower id that is not listed was removed. */
     readonly nextId: GroupId,
-    /** In the order of their ids. */
-    readonly list: readonly Space[],
+    private readonly ids: SortedMap<GroupId, Space>,
+    private readonly names: SortedMap<string, Space>,
   ) {}
 
+  private static of(revision: number, nextId: GroupId, list: readonly Space[]): Spaces {
+    const ids = SortedMap.of(list.map((space) => [space.id, space]));
+    return new Spaces(revision, nextId, ids, SortedMap.of(list.map((space) => [space.name, space])));
+  }
+
+  /** In the order of their ids. */
+  get list(): readonly Space[] {
+    return (this.listed ??= [...this.ids.values()]);
+  }
+
   named(name: string): Space | null {
-    this.names ??= new Map(this.list.map((space) => [space.name, space]));
     return this.names.get(name) ?? null;
   }
 
   byId(id: GroupId): Space | null {
-    this.ids ??= new Map(this.list.map((space) => [space.id, space]));
     return this.ids.get(id) ?? null;
   }
 
@@ -50,32 +58,25 @@ export class Spaces {
 
   /** The directory after `change`, or the reason why the change is rejected. */
   after(change: SpaceChange): Spaces | SpaceProblem {
-    const { nextId, list } = this;
+    const { nextId, ids, names } = this;
     const revision = this.revision + 1;
     if (change.kind === "create") {
       const { name, founders, voters, quotaBytes } = change;
-      if (name === defaultSpace || list.some((space) => space.name === name)) return { reason: "exists", name };
-      if (list.length >= spacesMax) return { reason: "tooMany", name: `${spacesMax} spaces` };
-      return new Spaces(revision, nextId + 1, [...list, { id: nextId, name, founders, voters, quotaBytes }]);
+      if (name === defaultSpace || this.named(name) !== null) return { reason: "exists", name };
+      if (ids.size >= spacesMax) return { reason: "tooMany", name: `${spacesMax} spaces` };
+      const created = { id: nextId, name, founders, voters, quotaBytes };
+      return new Spaces(revision, nextId + 1, ids.with(nextId, created), names.with(name, created));
     }
-    const space = list.find(({ id }) => id === change.id);
-    if (space === undefined) return { reason: "noSpace", name: `${change.id}` };
+    const space = this.byId(change.id);
+    if (space === null) return { reason: "noSpace", name: `${change.id}` };
     switch (change.kind) {
       case "change": {
         const { voters = space.voters, quotaBytes = space.quotaBytes } = change;
         const changed = { ...space, voters, quotaBytes };
-        return new Spaces(
-          revision,
-          nextId,
-          list.map((other) => (other === space ? changed : other)),
-        );
+        return new Spaces(revision, nextId, ids.with(space.id, changed), names.with(space.name, changed));
       }
       case "remove":
-        return new Spaces(
-          revision,
-          nextId,
-          list.filter((other) => other !== space),
-        );
+        return new Spaces(revision, nextId, ids.without(space.id), names.without(space.name));
       default:
         return unreachable(change);
     }
@@ -85,7 +86,7 @@ export class Spaces {
   refounded(founders: readonly NodeId[], isKept: (space: Space) => boolean): Spaces {
     if (this.list.length === 0) return this;
     const list = this.list.filter(isKept).map((space) => ({ ...space, founders, voters: null }));
-    return new Spaces(this.revision + 1, this.nextId, list);
+    return Spaces.of(this.revision + 1, this.nextId, list);
   }
 
   encode(): Uint8Array {
@@ -111,7 +112,7 @@ export class Spaces {
       list.push({ id, ...readSpace(reader) });
     }
     if (reader.remaining > 0) throw new CorruptError("bytes after the spaces");
-    return revision === 0 ? Spaces.none : new Spaces(revision, nextId, list);
+    return revision === 0 ? Spaces.none : Spaces.of(revision, nextId, list);
   }
 
   /** The contribution to the state hash. Empty until the first space is created. */

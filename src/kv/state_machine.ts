@@ -3,40 +3,14 @@ import type { Rules } from "../auth/rules.ts";
 import type { ByteWriter } from "../lib/byte_writer.ts";
 import type { Entry, Index } from "../raft/mod.ts";
 import type { ImageSink, ImageSource } from "../replica/mod.ts";
-import type { LeaseClock } from "./lease_queries.ts";
 import type { LeaseListener, LeaseTime } from "./leases.ts";
 import type { LongRead } from "./long_read.ts";
 import type { CursorRange, RangeCursor } from "./range_cursor.ts";
+import type { ReadEnd, ReadOptions } from "./reading.ts";
 import type { Records } from "./records.ts";
 import type { Spaces } from "./spaces.ts";
 
-export type { ImageSink, ImageSource };
-
-export interface ReadOptions {
-  /** Reports the remaining time of leases; null if this node is not the leader. */
-  readonly clock: LeaseClock | null;
-  /** Limits the total response size, because a few small queries can request gigabytes. Bytes. */
-  readonly answersBytesMax: number;
-  /**
-   * Called with the revision at which a listing will continue, either with its next page or with the rest of a page
-   * that takes several calls.
-   */
-  readonly onPage?: (revision: number) => void;
-  /** How many keys one call may skip in listings; unlimited by default. */
-  readonly keysMax?: number;
-  /** The result of the previous call for the same, unchanged queries. */
-  readonly begun?: LongRead | null;
-}
-
-/**
- * The outcome of a read. Except with `answered`, any responses already written must be discarded.
- *
- * - `needsClock`: a query needs a lease's remaining time, and no clock was given.
- * - `tooLarge`: the responses exceed their limit.
- * - `unsettled`: a query reads data that the entry being applied is changing. Retry after that entry.
- * - A {@link LongRead}: the read needs another call, to which this value must be passed.
- */
-export type ReadEnd = "answered" | "needsClock" | "tooLarge" | "unsettled" | LongRead;
+export type { ImageSink, ImageSource, ReadEnd, ReadOptions };
 
 /** Bytes. */
 export interface StoreMemory {
@@ -61,6 +35,8 @@ export interface StateMachine {
    * then this interface exposes the state before the entry. `results` need only be read after the last slice.
    */
   applySlice(entry: Entry, results: ByteWriter | null, keysMax: number): boolean;
+  /** The cost of all slices so far, in keys. It is not part of the replicated state. */
+  readonly applyCost: number;
   /** Whether an entry is partly applied. */
   readonly isApplying: boolean;
   /** The last applied index. It changes atomically with the state (rule P14). */
@@ -86,6 +62,8 @@ export interface StateMachine {
    * Changes no state. Throws {@link CorruptError} if the queries are malformed.
    */
   read(queries: Uint8Array, answers: ByteWriter, options: ReadOptions): ReadEnd;
+  /** Prepares to serve queries in slices, after {@link read} has returned `unfinished`. */
+  longRead(queries: Uint8Array): LongRead;
   /** Opens a cursor, which the caller closes. Null if the revision has not been applied yet. */
   openRange(range: CursorRange, onPage: (revision: number) => void): RangeCursor | null;
   /** How many bytes valid `commands` would add to {@link StoreMemory.data}, as the keys are now. */

@@ -8,32 +8,21 @@ import type { ByteWriter } from "../lib/byte_writer.ts";
 import { CorruptError } from "../lib/errors.ts";
 import type { Entry, Index } from "../raft/mod.ts";
 import type { CommandCursor } from "../wire/mod.ts";
-import {
-  areOfSingleKeys,
-  payloadCursor,
-  payloadStamp,
-  QueryCursor,
-  writeGetAnswer,
-  writeSettingsAnswer,
-  writeAliasesAnswer,
-} from "../wire/mod.ts";
-import { answerChanges } from "./changes.ts";
+import { areOfSingleKeys, payloadCursor, payloadStamp } from "../wire/mod.ts";
 import { Application, applyToKeys, newResult, skipAll } from "./application.ts";
 import { Restoration, StoreImage } from "./images/mod.ts";
-import { answerLease, answerLeases } from "./lease_queries.ts";
-import { batchKeysMax, KeyBatch, noRow } from "./memory/mod.ts";
 import type { LeaseListener, LeaseTime } from "./leases.ts";
 import { addsData, growthBy } from "./growth.ts";
 import { type ImportedState, importState } from "./imported_state.ts";
 import { LongRead } from "./long_read.ts";
-import { answerCount, answerGet, answerHistory, isReadable } from "./queries.ts";
 import type { ImageSink, ImageSource, ReadEnd, ReadOptions, StateMachine, StoreMemory } from "./state_machine.ts";
 import { StoreBefore, markOf } from "./store_before.ts";
 import { type CursorRange, RangeCursor } from "./range_cursor.ts";
+import { Reading, type ReadSource } from "./reading.ts";
 import type { Records } from "./records.ts";
 import type { Spaces } from "./spaces.ts";
 import { StoreState } from "./store_state.ts";
-import { Pace } from "./work.ts";
+import { commandCost, Pace } from "./work.ts";
 
 /** The factor by which the history may exceed its memory limit while clients are paginating. */
 const heldBytesFactor = 4;
@@ -49,8 +38,7 @@ const excessBytesMax = 4 * 1024 * 1024;
 export class Store implements StateMachine {
   private state: StoreState;
   private readonly result = newResult();
-  /** Reused for each request. */
-  private readonly gets = new KeyBatch();
+  private readonly pace = new Pace();
   private lastApplied: Index = 0;
   private leaseListener: LeaseListener | null = null;
   /** The partly applied entry and the state that is visible until it finishes; null between entries. */
@@ -83,7 +71,7 @@ export class Store implements StateMachine {
   }
 
   get level(): number {
-    return this.state.level;
+    return (this.underWay?.before.mark ?? this.state).level;
   }
 
   get settings(): StoreState["settings"] {
@@ -104,6 +92,10 @@ export class Store implements StateMachine {
 
   get isApplying(): boolean {
     return this.underWay !== null;
+  }
+
+  get applyCost(): number {
+    return this.pace.total;
   }
 
   get memory(): StoreMemory {
@@ -133,108 +125,39 @@ export class Store implements StateMachine {
   }
 
   private applyCommands(entry: Entry, results: ByteWriter | null, keysMax: number): boolean {
+    const { state, result, pace } = this;
+    pace.begin(keysMax);
     if (this.underWay === null) {
       const commands = checkedCursor(entry);
       const stamp = payloadStamp(entry.payload);
-      if (areOfSingleKeys(commands.commands)) {
-        if (this.state.rules.isOutdated(stamp)) skipAll(this.state, commands, { result: this.result, results });
-        else applyToKeys(this.state, commands, { result: this.result, results });
+      if (areOfSingleKeys(commands.commands, Math.ceil(keysMax / commandCost))) {
+        if (state.rules.isOutdated(stamp)) skipAll(state, commands, { result, results });
+        else applyToKeys(state, commands, { result, results }, pace);
         return true;
       }
-      const application = new Application(this.state, { index: entry.index, stamp, commands }, results);
-      const mark = markOf(this.state);
-      if (application.run(keysMax)) return true;
-      this.underWay = { application, before: new StoreBefore(mark, this.state) };
+      const application = new Application(state, { index: entry.index, stamp, commands }, results, pace);
+      const mark = markOf(state);
+      if (application.run()) return true;
+      this.underWay = { application, before: new StoreBefore(mark, state) };
       return false;
     }
-    if (!this.underWay.application.run(keysMax)) return false;
+    if (!this.underWay.application.run()) return false;
     this.underWay = null;
     return true;
   }
 
   read(queries: Uint8Array, answers: ByteWriter, options: ReadOptions): ReadEnd {
-    const { clock, answersBytesMax, keysMax = Infinity, begun = null } = options;
-    const { keys } = this.state;
-    let long = begun?.table === keys.table ? begun : null; // a snapshot install invalidates the partial read
-    if (long?.resume(keys, keysMax) === false) return long;
-    const query = new QueryCursor(queries);
-    for (let more = query.next(); more;) {
-      if (clock === null && query.asksForTime) return "needsClock";
-      if (this.underWay === null && query.isGet) more = this.answerGets(query, answers);
-      else {
-        long ??= new LongRead(keys.table, keysMax);
-        const end = this.answer(query, answers, options, long);
-        if (end !== "answered") return end;
-        more = query.next();
-      }
-      if (answers.length > answersBytesMax) return "tooLarge";
-    }
-    return "answered";
+    return new Reading(queries, answers).run(this.readSource(), options);
   }
 
-  /** Serves a batch of consecutive gets at the cursor `query`. Returns whether another query follows. */
-  private answerGets(query: QueryCursor, answers: ByteWriter): boolean {
-    const { gets } = this;
-    const { keys } = this.state;
-    gets.count = 0;
-    let more = true;
-    for (; more && query.isGet && gets.count < batchKeysMax; more = query.next()) gets.add(query);
-    keys.findAll(query.queries, gets);
-    const { found, count } = gets;
-    for (let i = 0; i < count; i++) writeGetAnswer(answers, keys.revision, keys.show(found[i] ?? noRow));
-    return more;
+  longRead(queries: Uint8Array): LongRead {
+    return new LongRead(queries, () => this.readSource());
   }
 
-  /** Serves one query. If an entry is partly applied, uses the state before that entry. */
-  private answer(query: QueryCursor, answers: ByteWriter, options: ReadOptions, long: LongRead): ReadEnd {
-    const decoded = query.decode();
-    const before = this.underWay?.before;
-    if (before?.canAnswer(decoded) === false) return "unsettled";
-    const keys = before?.keys ?? this.state.keys;
-    const { settings } = before?.mark ?? this.state;
-    switch (decoded.kind) {
-      case "get":
-        answerGet(keys, decoded, answers);
-        break;
-      case "range": {
-        const revision = decoded.revision ?? keys.revision;
-        if (!isReadable(keys, revision, answers)) break;
-        const page = long.page(query.keyStart, decoded, keys);
-        if (page?.hasMore !== false) options.onPage?.(revision); // the listing continues at this revision
-        if (page === null) return decoded.revision === null ? "unsettled" : long;
-        page.write(keys, answers);
-        break;
-      }
-      case "history":
-        answerHistory(keys, decoded, answers);
-        break;
-      case "settings":
-        writeSettingsAnswer(answers, { revision: keys.revision, settings });
-        break;
-      case "lease":
-        assert(options.clock !== null, "lease query without a clock");
-        answerLease(this.state.keys, decoded, options.clock, answers);
-        break;
-      case "leases":
-        assert(options.clock !== null, "lease query without a clock");
-        answerLeases(this.state.keys, decoded, options.clock, answers);
-        break;
-      case "aliases":
-        writeAliasesAnswer(
-          answers,
-          decoded.ids.map((id) => keys.aliasOf(id)),
-        );
-        break;
-      case "changes":
-        answerChanges(keys, decoded, answers);
-        break;
-      case "count":
-        if (answerCount(keys, decoded, answers)) options.onPage?.(decoded.revision ?? keys.revision);
-        break;
-      default:
-        unreachable(decoded);
-    }
-    return "answered";
+  /** If an entry is partly applied, reads see the state before that entry. */
+  private readSource(): ReadSource & { readonly appliedIndex: Index } {
+    const before = this.underWay?.before ?? null;
+    return { state: this.state, before, isApplying: this.isApplying, appliedIndex: this.lastApplied };
   }
 
   openRange(range: CursorRange, onPage: (revision: number) => void): RangeCursor | null {
@@ -281,7 +204,7 @@ export class Store implements StateMachine {
   }
 
   stateHash(): string {
-    return this.underWay === null ? this.state.hash() : this.underWay.before.mark.stateHash;
+    return this.underWay === null ? this.state.hash() : this.underWay.before.mark.stateHash();
   }
 
   /** Recomputes {@link stateHash} from all keys and values. Slow; for verification. */
@@ -312,9 +235,7 @@ export class Store implements StateMachine {
 
   /** Drops the whole history. Only for a store that is being restored and has no log yet. */
   compactAll(): void {
-    const pace = new Pace();
-    pace.begin(Infinity);
-    Array.from(this.state.keys.compact(this.revision, pace));
+    Array.from(this.state.keys.compact(this.revision, new Pace(Infinity)));
   }
 
   image(): ImageSource {

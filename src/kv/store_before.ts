@@ -1,4 +1,7 @@
-/** The consistent state that a store exposes while an entry is applied in slices: the state before that entry. */
+/**
+ * A consistent earlier state of a store: the state before an entry that is being applied in slices, or the state at
+ * which a long read began.
+ */
 import { unreachable } from "../lib/assert.ts";
 import type { Query, Settings } from "../wire/mod.ts";
 import { KeysBefore } from "./keys_before.ts";
@@ -16,14 +19,25 @@ export interface StoreMark {
   readonly rules: Rules;
   readonly spaces: Spaces;
   readonly records: Records;
-  readonly stateHash: string;
+  readonly level: number;
+  readonly stateHash: () => string;
 }
 
 export function markOf(state: StoreState): StoreMark {
-  const { keys, settings, rules, spaces, records } = state;
+  const { keys, settings, rules, spaces, records, level } = state;
   const { revision, history, size: keyCount } = keys;
   const { compactedRevision } = history;
-  return { revision, compactedRevision, keyCount, settings, rules, spaces, records, stateHash: state.hash() };
+  return {
+    revision,
+    compactedRevision,
+    keyCount,
+    settings,
+    rules,
+    spaces,
+    records,
+    level,
+    stateHash: state.deferredHash(),
+  };
 }
 
 export class StoreBefore {
@@ -37,8 +51,8 @@ export class StoreBefore {
   }
 
   /**
-   * Whether `query` can be served while the entry is partly applied. Lease queries cannot, because the entry changes
-   * leases in place, nor can queries for revisions that the entry compacts.
+   * Whether `query` can be served from this state. Lease queries cannot, because entries change leases in place, nor
+   * can queries for revisions that were compacted since.
    */
   canAnswer(query: Query): boolean {
     const { keys } = this;

@@ -27,22 +27,28 @@ export class StoreState {
 
   /** Equal for equal states: 16 hexadecimal digits. */
   hash(): string {
+    return this.deferredHash()();
+  }
+
+  /** Returns a function that computes the current {@link hash} later. The checksums of immutable parts wait until then. */
+  deferredHash(): () => string {
     return this.digest(this.keys.stateHash(), this.keys.leases.hashNumbers());
   }
 
   /** Recomputes {@link hash} from all keys and values. Slow; for verification. */
   recomputeHash(): string {
-    return this.digest(this.keys.recomputeStateHash(), this.keys.leases.recomputeHashNumbers());
+    return this.digest(this.keys.recomputeStateHash(), this.keys.leases.recomputeHashNumbers())();
   }
 
-  private digest(keys: StateHash, leases: readonly number[]): string {
-    const settings = settingNames.map((name) => this.settings[name]);
-    // State unknown to older builds is omitted while it is empty, so that they compute the same hash.
-    const agreed =
-      this.level === 0
-        ? []
-        : [this.level, ...this.rules.hashNumbers(), ...this.spaces.hashNumbers(), ...this.records.hashNumbers()];
+  private digest(keys: StateHash, leases: readonly number[]): () => string {
+    const { level, rules, spaces, records } = this;
+    const first = [...settingNames.map((name) => this.settings[name]), ...this.sessions.hashNumbers(), ...leases];
     const etcd = [...this.keys.leases.aliases.hashNumbers(), ...this.keys.compactedKeys.hashNumbers()];
-    return keys.with([...settings, ...this.sessions.hashNumbers(), ...leases, ...agreed, ...etcd]).digest();
+    return () => {
+      // State unknown to older builds is omitted while it is empty, so that they compute the same hash.
+      const agreed =
+        level === 0 ? [] : [level, ...rules.hashNumbers(), ...spaces.hashNumbers(), ...records.hashNumbers()];
+      return keys.with([...first, ...agreed, ...etcd]).digest();
+    };
   }
 }

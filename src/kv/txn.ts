@@ -1,7 +1,7 @@
 /** Transactions: evaluates the comparisons and applies one branch in one revision. */
 import { assert } from "../lib/assert.ts";
 import { ByteWriter } from "../lib/byte_writer.ts";
-import { successor } from "../lib/key_order.ts";
+import { compareBytes, successor } from "../lib/key_order.ts";
 import {
   CommandCursor,
   type CommandResult,
@@ -10,6 +10,7 @@ import {
   decodeTxn,
   type KeyRange,
   missingBody,
+  type Query,
   writeTxnOperationResult,
   writeTxnCount,
 } from "../wire/mod.ts";
@@ -18,13 +19,10 @@ import { answerGet } from "./queries.ts";
 import { deleteRange } from "./range_delete.ts";
 import { RangePage } from "./range_page.ts";
 import { noRow, type Row } from "./memory/mod.ts";
-import type { Pace, Work } from "./work.ts";
+import { commandCost, costOfCoding, costOfCopying, type Pace, type Work } from "./work.ts";
 
-/** The cost of a query, as the number of key deletions that take about as long. */
-const queryKeys = 1000;
-
-/** Comparing this many value bytes costs about as much as the rest of the work for one key. */
-const comparedBytes = 1024;
+/** The cost of finding the start of a range. */
+const seekCost = 2;
 
 /** The outcome of a transaction: the fields of its result other than the revisions. */
 export type TxnOutcome = Pick<CommandResult, "status" | "changed" | "body">;
@@ -46,7 +44,10 @@ export function* applyTxn(
   const branch = new Branch(keys, pace, answerBytesMax);
   const operations = new CommandCursor(chosen);
   let count = 0;
-  for (; operations.next(); count++) yield* branch.run(operations);
+  for (; operations.next(); count++) {
+    if (pace.isOver(commandCost)) yield;
+    yield* branch.run(operations);
+  }
   const head = new ByteWriter();
   head.u8(succeeded ? 1 : 0);
   writeTxnCount(head, count);
@@ -66,6 +67,7 @@ function missingLease({ leases }: KeySpace, branch: Uint8Array): number | null {
 function* allHold(keys: KeySpace, compare: readonly Comparison[], pace: Pace): Work<boolean> {
   for (const comparison of compare) {
     const { key, end } = comparison;
+    if (pace.isOver(end === undefined ? 1 : seekCost)) yield;
     const holds =
       end === undefined
         ? holdsFor(keys, keys.find(key), comparison)
@@ -78,7 +80,7 @@ function* allHold(keys: KeySpace, compare: readonly Comparison[], pace: Pace): W
 /** Whether a comparison holds for every key of `range`. An empty range is compared as a missing key. */
 function* holdsInRange(keys: KeySpace, range: KeyRange, comparison: Comparison, pace: Pace): Work<boolean> {
   const { target, operand } = comparison;
-  const effort = typeof operand === "number" ? 1 : 1 + Math.floor(operand.length / comparedBytes);
+  const effort = typeof operand === "number" ? 1 : 1 + costOfCoding(operand.length);
   // These fields are positive for every live key, so the first key decides. This makes an emptiness test cheap.
   const isDecidedByFirst = operand === 0 && target !== "lease";
   for (let { start } = range; ;) {
@@ -129,15 +131,6 @@ function isRelated(difference: number, relation: Comparison["relation"]): boolea
   }
 }
 
-function compareBytes(a: Uint8Array, b: Uint8Array): number {
-  const length = Math.min(a.length, b.length);
-  for (let i = 0; i < length; i++) {
-    const difference = (a[i] ?? 0) - (b[i] ?? 0);
-    if (difference !== 0) return difference;
-  }
-  return a.length - b.length;
-}
-
 /** A branch that is being applied. All its changes get the same revision. */
 class Branch {
   changed = 0;
@@ -169,8 +162,7 @@ class Branch {
         this.onDeleted(yield* deleteRange(this.keys, operation.rangeView(), () => this.begin(), this.pace));
         return;
       case "query":
-        this.answer(operation.body());
-        if (this.pace.isOver(queryKeys)) yield;
+        yield* this.answer(decodeQuery(operation.body()));
         return;
       default:
         assert(false, "command of a kind that no transaction holds");
@@ -193,20 +185,24 @@ class Branch {
     writeTxnOperationResult(this.results, { kind: "delete", deleted });
   }
 
-  private answer(bytes: Uint8Array): void {
-    const answer = new ByteWriter();
-    const query = decodeQuery(bytes);
-    if (this.answerBytesLeft > 0 && query.kind === "get") answerGet(this.keys, query, answer);
-    if (this.answerBytesLeft > 0 && query.kind === "range") {
-      const page = new RangePage(query);
-      page.find(this.keys, null);
-      page.write(this.keys, answer);
+  private *answer(query: Query): Work {
+    const { keys, results, pace, answerBytesLeft: bytesMax } = this;
+    const before = results.length;
+    writeTxnOperationResult(results, { kind: "query" });
+    const start = results.length;
+    if (bytesMax > 0 && query.kind === "get") {
+      answerGet(keys, query, results);
+      pace.spend(costOfCopying(results.length - start));
+    } else if (bytesMax > 0 && query.kind === "range") {
+      const page = new RangePage(query, results, keys.revision);
+      while (!page.fill(keys, pace, bytesMax) && results.length - start <= bytesMax) yield;
     }
-    const fits = answer.length > 0 && answer.length <= this.answerBytesLeft;
-    writeTxnOperationResult(this.results, { kind: fits ? "query" : "omitted" });
-    if (!fits) return;
-    this.answerBytesLeft -= answer.length;
-    this.results.bytes(answer.peek());
+    const bytes = results.length - start;
+    if (bytes > 0 && bytes <= bytesMax) this.answerBytesLeft -= bytes;
+    else {
+      results.truncate(before);
+      writeTxnOperationResult(results, { kind: "omitted" });
+    }
   }
 
   /** Returns the transaction's revision. The store moves to it with the first change. */

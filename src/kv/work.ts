@@ -1,7 +1,8 @@
 /**
- * Time slicing for commands whose cost is not bounded by their size. They yield so that the node can process peer
+ * Time slicing for large entries, expensive commands and long reads. They yield so that the node can process peer
  * messages. The same steps run in the same order however the work is sliced.
  */
+import type { Steps } from "../lib/steps.ts";
 
 /** Work that yields at the end of a slice and resumes from there. */
 export type Work<Result = void> = Generator<undefined, Result, undefined>;
@@ -9,9 +10,28 @@ export type Work<Result = void> = Generator<undefined, Result, undefined>;
 /** The most keys that one step handles, however large the slice. */
 const stepKeysMax = 4096;
 
+/** The least cost of a command. All costs are given as the number of key deletions that take about as long. */
+export const commandCost = 2;
+
+/** The cost of decoding or encoding structured data. */
+export function costOfCoding(bytes: number): number {
+  return bytes >>> 6;
+}
+
+/** The cost of copying or comparing a value. */
+export function costOfCopying(bytes: number): number {
+  return bytes >>> 10;
+}
+
 /** Counts the keys that a slice has touched. */
 export class Pace {
+  /** The cost of all slices so far. */
+  total = 0;
   private left = 0;
+
+  constructor(keys = 0) {
+    this.begin(keys);
+  }
 
   /** Starts a slice with a budget of `keys` keys. */
   begin(keys: number): void {
@@ -23,9 +43,39 @@ export class Pace {
     return Math.max(1, Math.min(this.left, stepKeysMax));
   }
 
+  /** Whether the slice is over. */
+  get isSpent(): boolean {
+    return this.left <= 0;
+  }
+
+  /** Counts `keys` more. */
+  spend(keys: number): void {
+    this.left -= keys;
+    this.total += keys;
+  }
+
   /** Counts `keys` more. Returns whether the slice is over. */
   isOver(keys: number): boolean {
-    this.left -= keys;
-    return this.left <= 0;
+    this.spend(keys);
+    return this.isSpent;
+  }
+}
+
+/** Runs steps that yield their cost, and pauses at the end of each slice. */
+export function* paced<Result>(steps: Steps<Result>, pace: Pace): Work<Result> {
+  for (let step = steps.next(); ; step = steps.next()) {
+    if (step.done === true) return step.value;
+    if (pace.isOver(step.value)) yield;
+  }
+}
+
+/** Repeats `step` until it handles fewer keys than it was given room for. */
+export function* inSteps(step: (room: number) => number, pace: Pace): Work {
+  for (;;) {
+    const { room } = pace;
+    const handled = step(room);
+    pace.spend(handled);
+    if (handled < room) return;
+    if (pace.isSpent) yield;
   }
 }

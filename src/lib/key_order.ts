@@ -1,4 +1,4 @@
-/** Bounds of key ranges, in byte order. */
+/** The byte order of keys, and bounds of key ranges in that order. */
 
 /** The lowest key above `key`. */
 export function successor(key: Uint8Array): Uint8Array {
@@ -15,4 +15,14 @@ export function prefixEnd(prefix: Uint8Array): Uint8Array | null {
   const end = new Uint8Array(prefix.subarray(0, length));
   end[length - 1] = (end[length - 1] ?? 0) + 1;
   return end;
+}
+
+/** Compares `a` bytewise with `bytes` from `start` up to `end`: negative if `a` sorts first. */
+export function compareBytes(a: Uint8Array, bytes: Uint8Array, start = 0, end = bytes.length): number {
+  const length = Math.min(a.length, end - start);
+  for (let i = 0; i < length; i++) {
+    const difference = (a[i] ?? 0) - (bytes[start + i] ?? 0);
+    if (difference !== 0) return difference;
+  }
+  return a.length - (end - start);
 }

@@ -8,7 +8,10 @@ export interface NodeLimits extends ReplicaLimits {
   readonly pageHoldMs: number;
   /** How long a new leader postpones compaction, since it does not know which listings are open. Milliseconds. */
   readonly firstPageHoldMs: number;
-  /** How many keys a heavy command, such as a range delete, may touch per turn without delaying heartbeats. */
+  /**
+   * How many keys the entries of one turn may touch without delaying heartbeats, and likewise its reads. Other work is
+   * converted to keys (src/kv/work.ts). The groups of a turn share this budget.
+   */
   readonly applyKeysMax: number;
   /** Whether this node, as leader, compacts the history according to the cluster settings. Default: true. */
   readonly autoCompaction?: boolean;

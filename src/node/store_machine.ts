@@ -1,5 +1,12 @@
 /** Adapts the key-value store to the driver, and adds the leader's background work: lease expiry and compaction. */
-import type { CursorRange, LongRead, RangeCursor, StateMachine } from "../kv/mod.ts";
+import {
+  type CursorRange,
+  type LongRead,
+  Pace,
+  type RangeCursor,
+  type ReadOptions,
+  type StateMachine,
+} from "../kv/mod.ts";
 import { assert } from "../lib/assert.ts";
 import type { ByteWriter } from "../lib/byte_writer.ts";
 import type { Entry, Index, Millis } from "../raft/mod.ts";
@@ -26,6 +33,9 @@ export const storeFormat: PayloadFormat = {
   resultsEnd,
 };
 
+/** The smallest slice of a group that shares a turn with many others. Keys. */
+const sliceKeysMin = 128;
+
 export class StoreMachine implements Machine {
   readonly format = storeFormat;
   readonly leases: LeaseKeeper;
@@ -40,6 +50,11 @@ export class StoreMachine implements Machine {
   private readonly housekeeping: Housekeeping;
   private readonly onPage: (revision: number) => void;
   private announcedRevision = 0;
+  /** This group's budget in the current turn, for applying and for each of the two kinds of reads. Keys. */
+  private sliceKeys = 0;
+  private applyCostBeforeTurn = 0;
+  private readonly newReads = new Pace();
+  private readonly longReads = new Pace();
 
   constructor(
     readonly store: StateMachine,
@@ -56,6 +71,7 @@ export class StoreMachine implements Machine {
       holds.renew(revision, context.now());
       for (const listener of this.pageListeners) listener(revision);
     };
+    this.onTurnStart(1);
   }
 
   get appliedIndex(): Index {
@@ -70,26 +86,44 @@ export class StoreMachine implements Machine {
     return this.store.revision;
   }
 
+  onTurnStart(groupCount: number): void {
+    const { applyKeysMax } = this.limits;
+    this.sliceKeys = Math.min(applyKeysMax, Math.max(sliceKeysMin, Math.floor(applyKeysMax / groupCount)));
+    this.applyCostBeforeTurn = this.store.applyCost;
+    this.newReads.begin(this.sliceKeys);
+    this.longReads.begin(this.sliceKeys);
+  }
+
   apply(entry: Entry, results: ByteWriter | null): boolean {
+    // Each call gets a whole slice, so that ordinary batches are not split. A turn thus spends up to two slices.
+    if (this.store.applyCost - this.applyCostBeforeTurn >= this.sliceKeys) return false;
     if (this.compactionListeners.size > 0 && entry.kind === "commands" && !this.isApplying) {
       const revision = compactionIn(entry.payload);
       if (revision > 0) for (const listener of this.compactionListeners) listener(revision);
     }
-    const isComplete = this.store.applySlice(entry, results, this.limits.applyKeysMax);
+    const isComplete = this.store.applySlice(entry, results, this.sliceKeys);
     if (isComplete) this.onApplied(entry);
     return isComplete;
   }
 
-  query(queries: Uint8Array, answers: ByteWriter, begun: LongRead | null = null): QueryResult {
-    const end = this.store.read(queries, answers, {
-      clock: this.leases.isLeading ? this.leases : null,
-      answersBytesMax: this.limits.answerBytesMax,
-      onPage: this.onPage,
-      keysMax: this.limits.applyKeysMax,
-      begun,
-    });
-    if (typeof end !== "string") return (nextAnswers) => this.query(queries, nextAnswers, end);
+  query(queries: Uint8Array, answers: ByteWriter): QueryResult {
+    const end = this.store.read(queries, answers, this.readOptions(this.newReads));
+    if (end !== "unfinished") return end === "needsClock" ? "needsLeader" : end;
+    // The partial responses are dropped, so that reads hold no memory while they wait for their turn.
+    const read = this.store.longRead(queries);
+    return (nextAnswers) => this.goOnReading(read, nextAnswers);
+  }
+
+  private goOnReading(read: LongRead, answers: ByteWriter): QueryResult {
+    const end = read.step(answers, this.readOptions(this.longReads));
+    if (end === "unfinished") return (nextAnswers) => this.goOnReading(read, nextAnswers);
+    if (end === "answered") return { answeredAt: read.index };
     return end === "needsClock" ? "needsLeader" : end;
+  }
+
+  private readOptions(pace: Pace): ReadOptions {
+    const clock = this.leases.isLeading ? this.leases : null;
+    return { clock, answersBytesMax: this.limits.answerBytesMax, onPage: this.onPage, pace };
   }
 
   openRange(range: CursorRange): RangeCursor | null {

@@ -1,5 +1,5 @@
 /**
- * Applies committed entries to the state machine: usually immediately, but over several loop iterations if a command is
+ * Applies committed entries to the state machine: usually immediately, but over several loop iterations if they are
  * expensive.
  */
 import { release } from "../lib/release.ts";
@@ -10,7 +10,7 @@ import type { Entry } from "../raft/mod.ts";
 
 export interface ApplierPorts {
   readonly machine: Machine;
-  /** The buffer for the results of `entry`; null if no client is waiting. Called once per entry. */
+  /** The buffer for the results of `entry`; null if no client is waiting. Called until the entry has begun. */
   readonly resultsFor: (entry: Entry) => ByteWriter | null;
   /** Called once `entry` is fully applied. */
   readonly onApplied: (entry: Entry) => void;

@@ -250,7 +250,7 @@ export class Group<M extends Machine = Machine> {
     this.reads.onApplied();
   }
 
-  /** Runs one step of a long read, if there is one. Call once per loop iteration. */
+  /** Continues the long reads. Call once per loop iteration. */
   goOnReading(): void {
     this.reads.goOn();
   }

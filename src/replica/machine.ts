@@ -13,7 +13,8 @@ export interface Machine extends MachineHooks {
   readonly revision: number;
   /**
    * Applies the next entry deterministically (rule C5) and appends one result per command to `results`, which is null
-   * if no request is waiting. Returns false to be called again with the same entry in the next turn.
+   * if no request is waiting. Returns false, even before it has begun, to be called again with the same entry in the
+   * next turn.
    */
   apply(entry: Entry, results: ByteWriter | null): boolean;
   /**
@@ -31,6 +32,8 @@ export interface Machine extends MachineHooks {
 export interface MachineHooks {
   /** When {@link tick} has work to do. */
   readonly deadline?: Millis;
+  /** Called first in every turn of the group. `groupCount` groups share the turn, and thus its time. */
+  onTurnStart?(groupCount: number): void;
   /** Called in every turn of the group, before commands are proposed. */
   tick?(now: Millis): void;
   onLeadershipChange?(isLeader: boolean, now: Millis): void;
@@ -58,13 +61,15 @@ export interface PayloadFormat {
 }
 
 /**
- * Unless the result is `answered`, the driver discards what was written to `answers`.
+ * Unless the query is answered, the driver discards what was written to `answers`.
+ * - `answeredAt`: the responses reflect the state at this index, at which a query of several turns began.
  * - `needsLeader`: only the leader can respond.
  * - `tooLarge`: the response exceeds its limit.
  * - `unsettled`: the query must be repeated after the entry that is being applied.
  * - A function: the query continues in a later turn.
  */
-export type QueryResult = "answered" | "needsLeader" | "tooLarge" | "unsettled" | QueryContinuation;
+export type QueryResult =
+  "answered" | { readonly answeredAt: Index } | "needsLeader" | "tooLarge" | "unsettled" | QueryContinuation;
 
 export type QueryContinuation = (answers: ByteWriter) => QueryResult;
 

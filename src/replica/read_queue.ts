@@ -13,6 +13,11 @@ export interface ReadRequest {
   readonly done: (outcome: ReadOutcome) => void;
 }
 
+interface BegunRead {
+  readonly request: ReadRequest;
+  readonly begun: QueryContinuation;
+}
+
 interface ReadGroup {
   readonly index: Index;
   readonly requests: readonly ReadRequest[];
@@ -33,7 +38,9 @@ export class ReadQueue {
   /** Reads whose index is not yet applied. Unordered, because the list is short and usually empty. */
   private confirmed: ReadGroup[] = [];
   /** Long reads that continue in a later turn. */
-  private readonly begun = new RingQueue<{ readonly request: ReadRequest; readonly begun: QueryContinuation }>();
+  private readonly begun = new RingQueue<BegunRead>();
+  /** The long read in progress. It precedes {@link begun}, so that only one read holds partial responses. */
+  private running: BegunRead | null = null;
   private token = 0;
   /** The number of pending reads, and the size of their queries. */
   private count = 0;
@@ -119,13 +126,20 @@ export class ReadQueue {
   }
 
   /** Queues a partly served read. {@link takeBegun} returns such reads one at a time. */
-  addBegun(request: ReadRequest, begun: QueryContinuation): void {
-    this.begun.push({ request, begun });
+  addBegun(request: ReadRequest, begun: QueryContinuation, { isRunning = false } = {}): void {
+    if (isRunning) this.running = { request, begun };
+    else this.begun.push({ request, begun });
     this.remember(request);
   }
 
-  takeBegun(): { readonly request: ReadRequest; readonly begun: QueryContinuation } | null {
-    const first = this.begun.shift();
+  /** Whether a long read has paused until the next turn. */
+  get hasRunning(): boolean {
+    return this.running !== null;
+  }
+
+  takeBegun(): BegunRead | null {
+    const first = this.running ?? this.begun.shift();
+    this.running = null;
     if (first === undefined) return null;
     this.forget([first.request]);
     return first;

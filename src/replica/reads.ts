@@ -21,6 +21,9 @@ export interface ReadsPorts {
  */
 const turnBytesMax = 64 * 1024 * 1024;
 
+/** The same limit for the reads that have waited. */
+const longTurnBytesMax = 1024 * 1024;
+
 export class Reads {
   private turnBytes = 0;
   private readonly queue = new ReadQueue();
@@ -58,10 +61,12 @@ export class Reads {
     answers.reset();
     const end = begun === null ? (machine.query?.(request.queries, answers) ?? "answered") : begun(answers);
     this.turnBytes += answers.length;
+    if (end === "answered" || typeof end === "object") {
+      onAnswered(request.count);
+      const appliedIndex = end === "answered" ? machine.appliedIndex : end.answeredAt;
+      return request.done({ kind: "answered", answers: answers.peek(), appliedIndex });
+    }
     switch (end) {
-      case "answered":
-        onAnswered(request.count);
-        return request.done({ kind: "answered", answers: answers.peek(), appliedIndex: machine.appliedIndex });
       case "needsLeader":
         return request.done(refuseAsNonLeader(raft.view));
       case "unsettled":
@@ -69,7 +74,8 @@ export class Reads {
       case "tooLarge":
         return request.done({ ...refuse(raft.view, "overloaded"), isTooLarge: true });
       default:
-        this.queue.addBegun(request, end);
+        if (begun === null && this.queue.isFull(this.limits)) return request.done(refuse(raft.view, "overloaded"));
+        this.queue.addBegun(request, end, { isRunning: begun !== null });
         wake();
     }
   }
@@ -103,13 +109,15 @@ export class Reads {
     }
   }
 
-  /** Runs one step of a long read, if there is one. Call once per loop iteration. */
+  /** Continues the long reads in order, until one of them pauses. Call once per loop iteration. */
   goOn(): void {
+    const { queue } = this;
     this.turnBytes = 0;
-    const first = this.queue.takeBegun();
-    if (first === null) return;
-    this.answer(first.request, first.begun);
-    this.ports.wake(); // more may be queued
+    for (let first = queue.takeBegun(); first !== null; first = queue.takeBegun()) {
+      this.answer(first.request, first.begun);
+      this.ports.wake(); // more may be queued
+      if (queue.hasRunning || this.turnBytes > longTurnBytesMax) return;
+    }
   }
 
   /**

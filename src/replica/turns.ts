@@ -117,6 +117,7 @@ export class Turns {
     const groups = this.takeListed();
     for (const { group } of groups) {
       if (group.raft.isRefused) throw refusedDirectory(this.ports.self, group.raft.view);
+      group.machine.onTurnStart?.(groups.length);
       group.tick(now, lateMs);
       group.submit(now);
     }

@@ -94,7 +94,7 @@ export class Writes {
     for (const part of this.batcher.takeAll()) part.done(refusal);
   }
 
-  /** The buffer for the results of `entry`; null if no client is waiting. Called once per entry. */
+  /** The buffer for the results of `entry`; null if no client is waiting. Called before the entry begins. */
   resultsFor(entry: Entry): ByteWriter | null {
     this.results.reset();
     return this.waiters.expects(entry) ? this.results : null;

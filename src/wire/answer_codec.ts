@@ -103,26 +103,42 @@ export function rangeItemBytes(item: { readonly keyLength: number; readonly valu
   return itemOverheadBytes + item.keyLength + item.valueLength;
 }
 
-/** Appends a range response, without values if `keysOnly`. */
-export function writeRangeAnswer(
-  writer: ByteWriter,
-  answer: RangeAnswer,
-  options: { readonly keysOnly: boolean },
-): void {
+/** The size of a range response without its items. */
+const rangeHeadBytes = 4 + 1 + 8 + 1 + 4;
+
+/** Starts a range response. Append the items, then pass the return value to {@link endRangeAnswer}. */
+export function beginRangeAnswer(writer: ByteWriter, revision: number): number {
   const start = writer.length;
-  writer.u32(0); // patched when the length is known
+  writer.u32(0);
   writer.u8(statusOk);
-  writer.u53(answer.revision);
-  writer.u8(answer.more ? 1 : 0);
-  writer.u32(answer.items.length);
-  for (const { key, state } of answer.items) {
-    writer.u16(key.length);
-    writer.bytes(key);
-    writeKeyState(writer, state);
-    writer.u32(options.keysOnly ? 0 : state.value.length);
-    if (!options.keysOnly) writer.bytes(state.value);
-  }
+  writer.u53(revision);
+  writer.u8(0);
+  writer.u32(0);
+  return start;
+}
+
+/** Appends one item of a range response, without its value if `keysOnly`. */
+export function writeRangeItem(
+  writer: ByteWriter,
+  key: { readonly bytes: Uint8Array; readonly start: number; readonly end: number },
+  state: StoredState,
+  { keysOnly }: { readonly keysOnly: boolean },
+): void {
+  writer.u16(key.end - key.start);
+  writer.copy(key.bytes, key.start, key.end);
+  writeKeyState(writer, state);
+  writer.u32(keysOnly ? 0 : state.length);
+  if (!keysOnly) writer.copy(state.slab.bytes, state.offset, state.offset + state.length);
+}
+
+export function endRangeAnswer(
+  writer: ByteWriter,
+  start: number,
+  { count, more }: { readonly count: number; readonly more: boolean },
+): void {
   writer.patchU32(start, writer.length - start - 4);
+  writer.patchU32(start + rangeHeadBytes - 4, count);
+  if (more) writer.peek()[start + rangeHeadBytes - 5] = 1;
 }
 
 /** The encoded size of one version in a history response. */

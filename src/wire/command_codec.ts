@@ -163,9 +163,10 @@ function writeHeader(writer: ByteWriter, header: { kind: number; flags: number; 
   writer.u32(header.bodyLength);
 }
 
-/** Whether every command puts or deletes a single key. Cheap, because it reads only the headers. */
-export function areOfSingleKeys(commands: Uint8Array): boolean {
-  for (let at = 0; at < commands.length;) {
+/** Whether there are at most `countMax` commands, and each puts or deletes a single key. Reads only the headers. */
+export function areOfSingleKeys(commands: Uint8Array, countMax = Infinity): boolean {
+  for (let at = 0, count = 1; at < commands.length; count++) {
+    if (count > countMax) return false;
     if ((commands[at] ?? 0) > kindDelete || ((commands[at + 1] ?? 0) & flagRange) !== 0) return false;
     at += headerBytes + u32At(commands, at + 2);
   }
@@ -226,6 +227,11 @@ export class CommandCursor {
   /** Where the command ends in `commands`. */
   get end(): number {
     return this.restEnd;
+  }
+
+  /** Whether no command follows. */
+  get isAtEnd(): boolean {
+    return this.reader.remaining === 0;
   }
 
   get keyLength(): number {

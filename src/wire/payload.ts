@@ -11,7 +11,7 @@ import { decodeLease, leaseProblem, ttlProblem } from "./lease_codec.ts";
 import { decodeLevel, levelOf } from "./level.ts";
 import { decodeOnce } from "./once_codec.ts";
 import { decodeQuery, queryProblem } from "./query_codec.ts";
-import { decodeRules } from "./rules_codec.ts";
+import { isStorableName, rulesChangesIn } from "./rules_codec.ts";
 import { decodeCompact, decodeSettings, settingsProblem } from "./settings_codec.ts";
 import { decodeSpaceChange } from "./space_codec.ts";
 import { comparesRanges, decodeTxn, txnProblem } from "./txn_codec.ts";
@@ -53,7 +53,7 @@ export function validateCommands(commands: Uint8Array, limits: CommandLimits): B
   let count = 0;
   try {
     for (; cursor.next(); count++) {
-      checkBody(cursor);
+      if (cursor.kind !== "txn") checkBody(cursor); // commandProblem decodes a transaction anyway
       const problem = commandProblem(cursor, limits);
       if (problem !== null) return problem;
     }
@@ -103,7 +103,7 @@ function commandProblem(cursor: CommandCursor, limits: CommandLimits): Refused |
         "Cannot change users and roles: raise the feature level first with POST /v1/level",
       );
     case "space":
-      if ((limits.level ?? 0) >= levelOf.spaces) return null;
+      if ((limits.level ?? 0) >= levelOf.spaces) return spaceChangeProblem(cursor.body());
       return refused(
         "INVALID_REQUEST",
         "Cannot change spaces: raise the default space's feature level first with POST /v1/level",
@@ -119,6 +119,12 @@ function commandProblem(cursor: CommandCursor, limits: CommandLimits): Refused |
     default:
       return unreachable(cursor.kind);
   }
+}
+
+function spaceChangeProblem(body: Uint8Array): Refused | null {
+  const change = decodeSpaceChange(body);
+  if (change.kind !== "create" || isStorableName(change.name)) return null;
+  return refused("INVALID_REQUEST", "Cannot create the space: its name is invalid");
 }
 
 function txnBodyProblem(body: Uint8Array, limits: CommandLimits): Refused | null {
@@ -210,7 +216,7 @@ function checkBody(cursor: CommandCursor, enclosing = topLevel): void {
       decodeLevel(cursor.body());
       return;
     case "rules":
-      decodeRules(cursor.body());
+      for (const changes = rulesChangesIn(cursor.body()); changes.next().done !== true;);
       return;
     case "records":
       decodeRecordChanges(cursor.body());

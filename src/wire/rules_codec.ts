@@ -83,10 +83,12 @@ function writeChangeOfRules(writer: ByteWriter, change: RulesChange): void {
 
 /** Throws {@link CorruptError}. */
 export function decodeRules(body: Uint8Array): readonly RulesChange[] {
-  const reader = new ByteReader(body);
-  const changes: RulesChange[] = [];
-  while (reader.remaining > 0) changes.push(readChangeOfRules(reader));
-  return changes;
+  return [...rulesChangesIn(body)];
+}
+
+/** Like {@link decodeRules}, but decodes each change on demand. */
+export function* rulesChangesIn(body: Uint8Array): Generator<RulesChange, void, undefined> {
+  for (const reader = new ByteReader(body); reader.remaining > 0;) yield readChangeOfRules(reader);
 }
 
 function readChangeOfRules(reader: ByteReader): RulesChange {
@@ -137,11 +139,24 @@ export function readRight(reader: ByteReader): Right {
 }
 
 export function writeName(writer: ByteWriter, name: string): void {
-  writeShort(writer, utf8.encode(name));
+  if (!isAscii(name)) return writeShort(writer, utf8.encode(name));
+  writer.u16(name.length);
+  writer.latin1(name);
+}
+
+function isAscii(name: string): boolean {
+  for (let at = 0; at < name.length; at++) if (name.charCodeAt(at) > 0x7f) return false;
+  return true;
 }
 
 export function readName(reader: ByteReader): string {
-  return text.decode(readShort(reader));
+  const length = reader.u16();
+  return length === 0 ? "" : text.decode(reader.bytes(length));
+}
+
+/** Whether a snapshot can hold the name. Decoding drops a leading byte order mark and expands invalid UTF-8. */
+export function isStorableName(name: string): boolean {
+  return !name.startsWith("\ufeff") && (3 * name.length <= 0xffff || utf8.encode(name).length <= 0xffff);
 }
 
 /** Appends at most 65,535 bytes with their length. */
@@ -152,7 +167,8 @@ export function writeShort(writer: ByteWriter, bytes: Uint8Array): void {
 
 /** Reads what {@link writeShort} wrote. Returns a copy, which may be retained. */
 export function readShort(reader: ByteReader): Uint8Array {
-  return reader.bytes(reader.u16()).slice();
+  const length = reader.u16();
+  return length === 0 ? noBytes : reader.bytes(length).slice();
 }
 
 /** Why an access policy change was rejected, and the name that the reason refers to. */

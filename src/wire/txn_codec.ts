@@ -69,6 +69,8 @@ const longCount = 255;
 /** Set in the target byte. */
 const flagRange = 0x80;
 
+const noOperations = new Uint8Array(0);
+
 const resultKinds = { put: 1, delete: 2, query: 3, omitted: 4 } as const;
 
 /** Appends a transaction. Its branches are written by the writers of their commands, and by {@link writeTxnQuery}. */
@@ -123,13 +125,17 @@ function writeComparison(writer: ByteWriter, comparison: Comparison): void {
 /** Throws {@link CorruptError} for anything that {@link writeTxn} could not have written. Limits are not checked. */
 export function decodeTxn(body: Uint8Array): Txn {
   const reader = new ByteReader(body);
-  const compare = Array.from({ length: readCount(reader) }, () => readComparison(reader));
-  const then = reader.bytes(reader.u32());
-  const otherwise = reader.bytes(reader.remaining);
-  for (const branch of [then, otherwise]) {
-    for (const operation = new CommandCursor(branch); operation.next();) checkOperation(operation);
-  }
-  return { compare, then, else: otherwise };
+  const compare: Comparison[] = [];
+  for (let left = readCount(reader); left > 0; left--) compare.push(readComparison(reader));
+  const then = readBranch(reader, reader.u32());
+  return { compare, then, else: readBranch(reader, reader.remaining) };
+}
+
+function readBranch(reader: ByteReader, length: number): Uint8Array {
+  if (length === 0) return noOperations;
+  const branch = reader.bytes(length);
+  for (const operation = new CommandCursor(branch); operation.next();) checkOperation(operation);
+  return branch;
 }
 
 function readComparison(reader: ByteReader): Comparison {
@@ -138,10 +144,11 @@ function readComparison(reader: ByteReader): Comparison {
   const relation = compareRelations[reader.u8()];
   if (target === undefined || relation === undefined) throw new CorruptError("a comparison that is not known");
   const key = reader.bytes(reader.u16());
-  const range = (first & flagRange) === 0 ? {} : { end: endOf(reader.bytes(reader.u16())) };
+  const end = (first & flagRange) === 0 ? undefined : endOf(reader.bytes(reader.u16()));
   const length = reader.u32();
   if (target !== "value" && length !== 8) throw new CorruptError("a comparison with a non-numeric operand");
-  return { key, ...range, target, relation, operand: target === "value" ? reader.bytes(length) : reader.u53() };
+  const operand = target === "value" ? reader.bytes(length) : reader.u53();
+  return end === undefined ? { key, target, relation, operand } : { key, end, target, relation, operand };
 }
 
 function endOf(bytes: Uint8Array): Uint8Array | null {
@@ -188,20 +195,26 @@ export function txnProblem(
   );
 }
 
-/** A branch must not write a key twice, because it is one revision, which has one version of each key. */
 function branchProblem(
   branch: Uint8Array,
   operationProblem: (operation: CommandCursor) => Refused | null,
   countMax: number,
 ): Refused | null {
-  const puts = new Set<string>();
-  const deleted: { readonly start: string; readonly end: string | null }[] = [];
   let count = 0;
   for (const operation = new CommandCursor(branch); operation.next();) count++;
   if (count > countMax) return countProblem("operations in a branch", count, countMax);
   for (const operation = new CommandCursor(branch); operation.next();) {
     const problem = operationProblem(operation);
     if (problem !== null) return problem;
+  }
+  return count < 2 ? null : repeatedKeyProblem(branch);
+}
+
+/** A branch must not write a key twice, because it is one revision, which has one version of each key. */
+function repeatedKeyProblem(branch: Uint8Array): Refused | null {
+  const puts = new Set<string>();
+  const deleted: { readonly start: string; readonly end: string | null }[] = [];
+  for (const operation = new CommandCursor(branch); operation.next();) {
     if (operation.kind === "query") continue;
     const key = operation.keyText();
     if (operation.kind === "put") {

@@ -1,11 +1,34 @@
-/** Listings at old revisions, which may pass over millions of keys: found in several calls they say the same as in one. */
+/** Reads that take several slices return the same responses as a read of the state at which they began. */
 import { describe, expect, test } from "bun:test";
-import { type LongRead, Store } from "../../src/kv/mod.ts";
+import { Pace, Store } from "../../src/kv/mod.ts";
 import { ByteReader } from "../../src/lib/byte_reader.ts";
 import { ByteWriter } from "../../src/lib/byte_writer.ts";
 import { type Random, seededRandom } from "../../src/lib/random.ts";
-import { type RangeAnswer, readGetAnswer, readRangeAnswer, writeGet, writeRange } from "../../src/wire/mod.ts";
-import { apply, bytes, compact, del, delRange, nextEntry, payloadOf, put, range, reopened, thrown } from "./driver.ts";
+import {
+  type RangeAnswer,
+  readGetAnswer,
+  readRangeAnswer,
+  writeChanges,
+  writeCount,
+  writeGet,
+  writeGetAt,
+  writeHistory,
+  writeRange,
+} from "../../src/wire/mod.ts";
+import {
+  apply,
+  bytes,
+  compact,
+  del,
+  delRange,
+  nextEntry,
+  payloadOf,
+  put,
+  range,
+  read,
+  reopened,
+  thrown,
+} from "./driver.ts";
 
 function keyOf(random: Random): string {
   return `k${random.integer(0, 300)}`;
@@ -19,7 +42,7 @@ function change(store: Store, random: Random): void {
   );
 }
 
-function listing(options: { readonly revision: number; readonly limit?: number }): Uint8Array {
+function listing(options: { readonly revision: number | null; readonly limit?: number }): Uint8Array {
   const { revision, limit = null } = options;
   const writer = new ByteWriter();
   writeRange(writer, { start: bytes(""), end: null, limit, keysOnly: false, revision });
@@ -34,13 +57,11 @@ function readInCalls(
   between: () => void,
 ): { answers: ByteReader; calls: number } {
   const answers = new ByteWriter();
-  let begun: LongRead | null = null;
+  const long = store.longRead(queries);
   for (let calls = 1; ; calls++) {
-    answers.reset();
-    const end = store.read(queries, answers, { clock: null, answersBytesMax: Infinity, keysMax, begun });
+    const end = long.step(answers, { clock: null, answersBytesMax: Infinity, pace: new Pace(keysMax) });
     if (end === "answered") return { answers: new ByteReader(answers.take()), calls };
-    if (typeof end === "string") throw new Error(`the read ended as ${end}`);
-    begun = end;
+    if (end !== "unfinished") throw new Error(`the read ended as ${end}`);
     between();
   }
 }
@@ -59,7 +80,7 @@ describe("a listing at an old revision in several calls", () => {
       change(store, random);
       for (const [keysMax, limit] of [
         [1, 1000],
-        [7, 5],
+        [3, 5],
         [20, 40],
       ] as const) {
         const expected = range(store, { revision, limit });
@@ -68,8 +89,7 @@ describe("a listing at an old revision in several calls", () => {
           apply(store, put(keyOf(random), "later"), del(keyOf(random)));
         });
         const answer = readRangeAnswer(answers);
-        expect(pageOf(answer)).toEqual(pageOf(expected));
-        expect(answer.revision).toBe(store.revision);
+        expect(answer).toEqual(expected);
         expect(calls).toBeGreaterThan(1);
       }
     });
@@ -83,12 +103,13 @@ describe("a listing at an old revision in several calls", () => {
     writeGet(writer, bytes("old"));
     for (let count = 0; count < 3; count++) writer.bytes(listing({ revision: 2 }));
     writeGet(writer, bytes("old"));
+    const { revision } = store;
     const { answers, calls } = readInCalls(store, writer.take(), 10, () => apply(store, put("old", "2")));
     expect(calls).toBeGreaterThan(15);
     const first = readGetAnswer(answers);
     for (let count = 0; count < 3; count++) expect(readRangeAnswer(answers).items).toHaveLength(1);
     expect(readGetAnswer(answers)).toEqual(first);
-    expect(first.revision).toBe(store.revision);
+    expect(first.revision).toBe(revision);
   });
 
   test("says so when its revision is compacted meanwhile", () => {
@@ -136,17 +157,38 @@ describe("a listing at an old revision in several calls", () => {
   });
 });
 
-test("a listing of the newest state waits for a heavy command where it would pass over many keys", () => {
+/** Each writes a query whose cost grows with the store, given a revision from before the latest 200 changes. */
+const expensive: Readonly<Record<string, (writer: ByteWriter, revision: number) => void>> = {
+  listings: (writer) => writer.bytes(listing({ revision: null })),
+  "counts at an old revision": (writer, revision) => writeCount(writer, { start: bytes(""), end: null, revision }),
+  "gets at an old revision": (writer, revision) => writeGetAt(writer, { key: bytes("hot"), revision }),
+  histories: (writer) => writeHistory(writer, { key: bytes("hot"), below: null, limit: null }),
+  "watches without a match": (writer, revision) =>
+    writeChanges(writer, { start: bytes("x"), end: null, from: { revision, skip: 0 }, previous: false, only: null }),
+};
+
+for (const [name, write] of Object.entries(expensive))
+  test(`a request with many ${name} is served in slices from one state`, () => {
+    const store = new Store();
+    apply(store, ...Array.from({ length: 300 }, (_, at) => put(`k${at}`, "")));
+    const { revision } = store;
+    apply(store, ...Array.from({ length: 200 }, () => put("hot", "")));
+    const writer = new ByteWriter();
+    for (let count = 0; count < 20; count++) write(writer, revision);
+    const queries = writer.take();
+    const expected = read(store, queries);
+    const options = { clock: null, answersBytesMax: Infinity, pace: new Pace(100) };
+    expect(store.read(queries, new ByteWriter(), options)).toBe("unfinished");
+    const { answers, calls } = readInCalls(store, queries, 100, () => apply(store, put("hot", "new"), put("x", "")));
+    expect(calls).toBeGreaterThanOrEqual(20);
+    expect(Buffer.compare(answers.bytes(answers.remaining), expected.bytes(expected.remaining))).toBe(0);
+  });
+
+test("a listing ends even if every revision is compacted at once", () => {
   const store = new Store();
   apply(store, ...Array.from({ length: 50 }, (_, at) => put(`k${at}`, "")));
-  apply(store, delRange("k", "l"));
-  apply(store, ...Array.from({ length: 50 }, (_, at) => put(`l${at}`, "")));
-  const entry = nextEntry(store, payloadOf([delRange("", null)]));
-  expect(store.applySlice(entry, null, 5)).toBe(false);
-  const query = new ByteWriter();
-  writeRange(query, { start: bytes(""), end: null, limit: null, keysOnly: true });
-  const read = (keysMax: number) =>
-    store.read(query.peek(), new ByteWriter(), { clock: null, answersBytesMax: Infinity, keysMax });
-  expect(read(10)).toBe("unsettled");
-  expect(read(100)).toBe("answered");
+  const { answers } = readInCalls(store, listing({ revision: null }), 10, () =>
+    apply(store, put("k1", "new"), compact(store.revision + 1)),
+  );
+  expect(readRangeAnswer(answers)).toEqual(range(store));
 });

@@ -122,7 +122,7 @@ const packages: readonly { readonly name: string; readonly in: RegExp }[] = [
   { name: "dot-properties", in: /^cli\/import\// },
   { name: "smol-toml", in: /^cli\/(config|import)\// },
   { name: "yaml", in: /^cli\/(import|export|commands\/etcd)\// },
-  { name: "sorted-btree", in: /^src\/kv\// },
+  { name: "sorted-btree", in: /^src\/(kv\/|lib\/sorted_map\.ts$)/ },
   { name: "s3mini", in: /^src\/service\/backup\/s3_target\.ts$/ },
   { name: "ws", in: /^src\/runtime\// },
   { name: "preact", in: /^src\/ui\/page\// },

@@ -20,7 +20,9 @@ import {
   writeGet,
   writeGetAnswer,
   writeRange,
-  writeRangeAnswer,
+  beginRangeAnswer,
+  endRangeAnswer,
+  writeRangeItem,
 } from "../../src/wire/mod.ts";
 import { apply, bytes, put, read, stored, thrown } from "../kv/driver.ts";
 import { accepts, damaged, hexOf } from "./damage.ts";
@@ -165,6 +167,13 @@ describe("answers", () => {
     },
     { revision: 1, more: false, items: [] },
   ];
+
+  function writeRangeAnswer(writer: ByteWriter, answer: RangeAnswer, options: { readonly keysOnly: boolean }): void {
+    const start = beginRangeAnswer(writer, answer.revision);
+    for (const { key, state } of answer.items)
+      writeRangeItem(writer, { bytes: key, start: 0, end: key.length }, stored(state), options);
+    endRangeAnswer(writer, start, { count: answer.items.length, more: answer.more });
+  }
 
   function written(): Uint8Array {
     const writer = new ByteWriter();

@@ -184,7 +184,9 @@ function agreedOf({ level }: StoreState): Section {
 }
 
 function rulesOf({ rules }: StoreState): Section {
-  return listed(rulesSection, [rules.encode()], writeLong);
+  const head = (writer: ByteWriter): void => writer.u32(rules.checksum.length);
+  // The policy is a single item of the image, but may be too large for one slice.
+  return { ...listed(rulesSection, [head, ...rules.encoders()], (writer, write) => write(writer)), count: 1 };
 }
 
 function spacesOf({ spaces }: StoreState): Section {

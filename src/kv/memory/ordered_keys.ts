@@ -1,7 +1,8 @@
-/** A generic ordered set of keys. This is the only file that depends on the B-tree library. */
+/** A generic, mutable ordered set of keys. */
 import sortedBtree from "sorted-btree";
 import { bulkLoad } from "sorted-btree/extended/bulkLoad.js";
 import unionModule from "sorted-btree/extended/union.js";
+import { defaultExport } from "../../lib/commonjs.ts";
 
 export interface OrderedKeys<Key> {
   readonly size: number;
@@ -33,15 +34,8 @@ const nodeKeysMax = 128;
 /** Smaller batches are added and deleted one key at a time. */
 const togetherMin = 32;
 
-const BTree = isWholeModule(sortedBtree) ? sortedBtree.default : sortedBtree;
-const union = isWholeModule(unionModule) ? unionModule.default : unionModule;
-
-/** The package is CommonJS: Bun unwraps its default export, while Deno returns the whole module. */
-function isWholeModule<Exported extends object>(
-  imported: Exported,
-): imported is Exported & { readonly default: Exported } {
-  return "default" in imported;
-}
+const BTree = defaultExport(sortedBtree);
+const union = defaultExport(unionModule);
 
 export function newOrderedKeys<Key>(order: KeyOrder<Key>): OrderedKeys<Key> {
   return keysOf(new BTree<Key, undefined>(undefined, order, nodeKeysMax));

@@ -38,6 +38,7 @@ const noStamp: Stamp = { createRevision: 0, modRevision: 0, version: 0, lease: 0
 type StateDraft = { -readonly [Name in keyof StoredState]: StoredState[Name] };
 
 export class Versions {
+  private skipped = 0;
   readonly rows = new Rows();
   private readonly slabs = new ValueSlabs(this.rows);
   /** Reused for each version. */
@@ -94,8 +95,15 @@ export class Versions {
   at(newest: Row, revision: number): Row {
     const { rows } = this;
     let row = newest;
-    while (row !== noRow && rows.modRevision(row) > revision) row = rows.previous(row);
+    for (; row !== noRow && rows.modRevision(row) > revision; this.skipped++) row = rows.previous(row);
     return row;
+  }
+
+  /** How many newer versions {@link at} has skipped since the last call. A key may have millions of versions. */
+  takeSkipped(): number {
+    const { skipped } = this;
+    this.skipped = 0;
+    return skipped;
   }
 
   /** Prefetches what {@link show} reads for the first `count` of `rows`. */

@@ -1,13 +1,21 @@
 /** The limits on changes to users and roles. They also apply to clients that encode such a change themselves. */
 import { isStandardDigest } from "../../auth/passwords.ts";
-import { boundProblem, decodeRules, refuse, type Refused, refused, type RulesChange } from "../../wire/mod.ts";
+import {
+  boundProblem,
+  isStorableName,
+  refuse,
+  type Refused,
+  refused,
+  type RulesChange,
+  rulesChangesIn,
+} from "../../wire/mod.ts";
 
 const nameBytesMax = 128;
 const tokenSecretBytesMin = 16;
 
 /** Why the changes in the body of a `rules` command are invalid; null if they are valid. */
 export function checkRules(body: Uint8Array): Refused | null {
-  for (const change of decodeRules(body)) {
+  for (const change of rulesChangesIn(body)) {
     const problem = checkChange(change);
     if (problem !== null) return problem;
   }
@@ -30,7 +38,8 @@ function checkChange(change: RulesChange): Refused | null {
       `Cannot enable authentication: the token secret has fewer than ${tokenSecretBytesMin} bytes`,
     );
   if (change.kind !== "allow") return null;
-  const { start, end } = change.right;
+  const { space, start, end } = change.right;
+  if (!isStorableName(space)) return refused("INVALID_REQUEST", "Cannot grant: the name of the space is invalid");
   return boundProblem("grant", "start", start.length) ?? boundProblem("grant", "end", end?.length ?? 0);
 }
 

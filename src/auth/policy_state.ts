@@ -1,0 +1,209 @@
+/** The contents of an access policy, and the effect of each change. A change copies only the parts that it touches. */
+import { unreachable } from "../lib/assert.ts";
+import type { ByteReader } from "../lib/byte_reader.ts";
+import type { ByteWriter } from "../lib/byte_writer.ts";
+import { checksumOfWritten, type PartChecksum } from "../lib/joined_checksum.ts";
+import { SortedMap } from "../lib/sorted_map.ts";
+import type { Steps } from "../lib/steps.ts";
+import {
+  readName,
+  readShort,
+  type RoleChange,
+  type RulesChange,
+  type RulesProblem,
+  type UserChange,
+  writeName,
+  writeShort,
+} from "../wire/mod.ts";
+import { Role } from "./role.ts";
+
+/** The role with all permissions. It always exists and cannot be changed. */
+export const rootRole = "root";
+
+/**
+ * These limits keep the policy small in memory and in snapshots. They must be equal on all nodes, because they decide
+ * which changes take effect.
+ */
+const usersMax = 10_000;
+const rolesMax = 1_000;
+const rightsMax = 1_000;
+
+export interface User {
+  readonly name: string;
+  /** The password digest; empty if the user has no password. */
+  readonly digest: Uint8Array;
+  /** The policy revision that set this password. Credentials verified before that revision are invalid. */
+  readonly since: number;
+  /** In their order. */
+  readonly roles: readonly string[];
+}
+
+interface StoredUser {
+  readonly user: User;
+  readonly checksum: PartChecksum;
+}
+
+/** A set of user names. */
+type Names = SortedMap<string, string>;
+
+export interface PolicyState {
+  readonly enabled: boolean;
+  /** Signs tokens. Empty until authentication is first enabled. */
+  readonly secret: Uint8Array;
+  readonly users: SortedMap<string, StoredUser>;
+  readonly roles: SortedMap<string, Role>;
+  /** The users of each role. Derived from `users`. */
+  readonly holders: SortedMap<string, Names>;
+}
+
+/** The cost of a change, without the list of roles or permissions that it copies. */
+const changeCost = 8;
+/** Copying this many permissions costs as much as one key. */
+const rightsPerKey = 64;
+
+const noNames: Names = SortedMap.of();
+
+export function policyStateOf(
+  { enabled, secret }: Pick<PolicyState, "enabled" | "secret">,
+  users: readonly User[],
+  roles: readonly Role[],
+): PolicyState {
+  const holders = new Map<string, [string, string][]>();
+  for (const { name, roles: held } of users)
+    for (const role of held) if (holders.get(role)?.push([name, name]) === undefined) holders.set(role, [[name, name]]);
+  return {
+    enabled,
+    secret,
+    users: SortedMap.of(users.map((user) => [user.name, stored(user)])),
+    roles: SortedMap.of(roles.map((role) => [role.name, role])),
+    holders: SortedMap.of([...holders].map(([role, names]) => [role, SortedMap.of(names)])),
+  };
+}
+
+export function hasRoot(state: PolicyState): boolean {
+  return holdersOf(state, rootRole).size > 0;
+}
+
+/** The state after one change, or the reason why the change is invalid. `revision` is that of the new policy. */
+export function* changed(state: PolicyState, change: RulesChange, revision: number): Steps<PolicyState | RulesProblem> {
+  yield changeCost;
+  switch (change.kind) {
+    case "enable":
+      if (state.enabled) return { reason: "enabled", name: "" };
+      return { ...state, enabled: true, secret: change.secret };
+    case "disable":
+      return state.enabled ? { ...state, enabled: false } : { reason: "disabled", name: "" };
+    case "addUser":
+    case "setPassword":
+    case "deleteUser":
+    case "giveRole":
+    case "takeRole":
+      return yield* changedUser(state, change, revision);
+    case "addRole":
+    case "deleteRole":
+    case "allow":
+    case "forbid":
+      return yield* changedRole(state, change);
+    default:
+      return unreachable(change);
+  }
+}
+
+function* changedUser(state: PolicyState, change: UserChange, revision: number): Steps<PolicyState | RulesProblem> {
+  const { name } = change;
+  const user = state.users.get(name)?.user;
+  if (change.kind === "addUser") {
+    if (user !== undefined) return { reason: "userExists", name };
+    if (state.users.size >= usersMax) return { reason: "tooMany", name: `${usersMax} users` };
+    return withUser(state, { name, digest: change.secret, since: revision, roles: [] });
+  }
+  if (user === undefined) return { reason: "noUser", name };
+  yield user.roles.length;
+  switch (change.kind) {
+    case "setPassword":
+      return withUser(state, { ...user, digest: change.secret, since: revision });
+    case "deleteUser": {
+      let { holders } = state;
+      for (const role of user.roles) {
+        holders = holders.with(role, holdersOf(state, role).without(name));
+        yield changeCost;
+      }
+      return { ...state, users: state.users.without(name), holders };
+    }
+    case "giveRole": {
+      const { role } = change;
+      if (role !== rootRole && state.roles.get(role) === undefined) return { reason: "noRole", name: role };
+      if (user.roles.includes(role)) return { reason: "hasRole", name: role };
+      const holders = state.holders.with(role, holdersOf(state, role).with(name, name));
+      const roles = user.roles.toSpliced(user.roles.findLastIndex((other) => other < role) + 1, 0, role);
+      return withUser({ ...state, holders }, { ...user, roles });
+    }
+    case "takeRole": {
+      const { role } = change;
+      if (!user.roles.includes(role)) return { reason: "lacksRole", name: role };
+      const holders = state.holders.with(role, holdersOf(state, role).without(name));
+      return withUser({ ...state, holders }, withoutRole(user, role));
+    }
+    default:
+      return unreachable(change);
+  }
+}
+
+function* changedRole(state: PolicyState, change: RoleChange): Steps<PolicyState | RulesProblem> {
+  const { name } = change;
+  if (name === rootRole) return { reason: "rootRole", name };
+  const role = state.roles.get(name);
+  if (change.kind === "addRole") {
+    if (role !== undefined) return { reason: "roleExists", name };
+    if (state.roles.size >= rolesMax) return { reason: "tooMany", name: `${rolesMax} roles` };
+    return { ...state, roles: state.roles.with(name, Role.empty(name)) };
+  }
+  if (role === undefined) return { reason: "noRole", name };
+  if (change.kind === "deleteRole") return yield* withoutRoleAnywhere(state, name);
+  yield Math.ceil(role.rights.length / rightsPerKey);
+  const after = change.kind === "allow" ? role.with(change.right) : role.without(change.right);
+  if (after === null) return { reason: "noRight", name };
+  if (after.rights.length > rightsMax) return { reason: "tooMany", name: `${rightsMax} permissions of a role` };
+  return { ...state, roles: state.roles.with(name, after) };
+}
+
+function* withoutRoleAnywhere(state: PolicyState, role: string): Steps<PolicyState> {
+  let after = { ...state, roles: state.roles.without(role), holders: state.holders.without(role) };
+  for (const name of holdersOf(state, role).values()) {
+    const user = state.users.get(name)?.user;
+    if (user === undefined) continue;
+    after = withUser(after, withoutRole(user, role));
+    yield changeCost + user.roles.length;
+  }
+  return after;
+}
+
+function holdersOf({ holders }: PolicyState, role: string): Names {
+  return holders.get(role) ?? noNames;
+}
+
+function withoutRole(user: User, role: string): User {
+  return { ...user, roles: user.roles.filter((other) => other !== role) };
+}
+
+function withUser(state: PolicyState, user: User): PolicyState {
+  return { ...state, users: state.users.with(user.name, stored(user)) };
+}
+
+function stored(user: User): StoredUser {
+  return { user, checksum: checksumOfWritten((writer) => writeUser(writer, user)) };
+}
+
+export function writeUser(writer: ByteWriter, { name, digest, since, roles }: User): void {
+  writeName(writer, name);
+  writeShort(writer, digest);
+  writer.u53(since);
+  writer.u16(roles.length);
+  for (const role of roles) writeName(writer, role);
+}
+
+/** The inverse of {@link writeUser}. Throws {@link CorruptError}. */
+export function readUser(reader: ByteReader): User {
+  const user = { name: readName(reader), digest: readShort(reader), since: reader.u53() };
+  return { ...user, roles: Array.from({ length: reader.u16() }, () => readName(reader)) };
+}

@@ -1,0 +1,10 @@
+/**
+ * Work in small steps, between which the caller may pause. Each step yields its cost, as the number of key deletions
+ * that take about as long.
+ */
+export type Steps<Result = void> = Generator<number, Result, undefined>;
+
+/** Runs all steps without a pause. */
+export function runToEnd<Result>(steps: Steps<Result>): Result {
+  for (let step = steps.next(); ; step = steps.next()) if (step.done === true) return step.value;
+}
