@@ -1,6 +1,7 @@
 /** The interface of the deterministic state machine to which the entries of the replicated log are applied. */
 import type { Rules } from "../auth/rules.ts";
 import type { ByteWriter } from "../lib/byte_writer.ts";
+import type { Steps } from "../lib/steps.ts";
 import type { Entry, Index } from "../raft/mod.ts";
 import type { ImageSink, ImageSource } from "../replica/mod.ts";
 import type { LeaseListener, LeaseTime } from "./leases.ts";
@@ -67,7 +68,7 @@ export interface StateMachine {
   /** Opens a cursor, which the caller closes. Null if the revision has not been applied yet. */
   openRange(range: CursorRange, onPage: (revision: number) => void): RangeCursor | null;
   /** How many bytes valid `commands` would add to {@link StoreMemory.data}, as the keys are now. */
-  growthBy(commands: Uint8Array): number;
+  growthBy(commands: Uint8Array): Steps<number>;
   /** Whether valid `commands` would make the store grow, counting its history and leases. */
   addsData(commands: Uint8Array): boolean;
   /** The revision up to which the leader should propose to compact; null: nothing to do. */

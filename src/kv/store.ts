@@ -6,6 +6,7 @@ import { Rules } from "../auth/rules.ts";
 import { assert, unreachable } from "../lib/assert.ts";
 import type { ByteWriter } from "../lib/byte_writer.ts";
 import { CorruptError } from "../lib/errors.ts";
+import type { Steps } from "../lib/steps.ts";
 import type { Entry, Index } from "../raft/mod.ts";
 import type { CommandCursor } from "../wire/mod.ts";
 import { areOfSingleKeys, payloadCursor, payloadStamp } from "../wire/mod.ts";
@@ -168,7 +169,7 @@ export class Store implements StateMachine {
     return addsData(this.state, commands);
   }
 
-  growthBy(commands: Uint8Array): number {
+  growthBy(commands: Uint8Array): Steps<number> {
     return growthBy(this.state, commands);
   }
 

@@ -20,6 +20,7 @@ export type {
   RefusalReason,
   ReplicaStatus,
   TransferOutcome,
+  WriteCheck,
   WriteOutcome,
 } from "../replica/mod.ts";
 export type { RangeCursor } from "../kv/mod.ts";

@@ -8,6 +8,7 @@ import { type Happened } from "../events/mod.ts";
 import { Durations } from "../lib/duration_histogram.ts";
 import type { CursorRange, RangeCursor, Records, Spaces, StateMachine } from "../kv/mod.ts";
 import type { GroupId, Membership, NodeId, RaftState, Server } from "../raft/mod.ts";
+import type { Steps } from "../lib/steps.ts";
 import type { Transport } from "../transport/mod.ts";
 import {
   addressBook,
@@ -180,7 +181,7 @@ export class Node implements NodeService {
     };
   }
 
-  growthBy(group: GroupId, commands: Uint8Array): number {
+  growthBy(group: GroupId, commands: Uint8Array): Steps<number> {
     return this.groupOf(group).machine.store.growthBy(commands);
   }
 

@@ -1,6 +1,7 @@
 /** The interface of a running node for the service layer. Each callback runs exactly once, possibly synchronously. */
 import type { EventLog } from "../events/mod.ts";
 import type { GroupId, Index, NodeId, Role, Server, Term } from "../raft/mod.ts";
+import type { Steps } from "../lib/steps.ts";
 import type { Rules } from "../auth/rules.ts";
 import type { CursorRange, ImageSource, RangeCursor, Records, Spaces } from "../kv/mod.ts";
 import type { SnapshotMeta } from "../storage/snapshots.ts";
@@ -29,7 +30,7 @@ export interface NodeService {
   /** This node's view of one group. Cheap enough to call for every response. */
   view(group: GroupId): GroupView;
   /** How many bytes valid `commands` would add to {@link GroupView.bytes}, as far as this node has applied the log. */
-  growthBy(group: GroupId, commands: Uint8Array): number;
+  growthBy(group: GroupId, commands: Uint8Array): Steps<number>;
   /** The spaces other than `default`, as applied on this node. Each change produces a new object. */
   readonly spaces: Spaces;
   /** The cluster records, as far as this node has applied the log. */

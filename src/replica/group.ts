@@ -209,6 +209,12 @@ export class Group<M extends Machine = Machine> {
     return Math.min(raft.deadline, writes.deadline, transfers.deadline, changes.deadline, machine.deadline ?? Infinity);
   }
 
+  /** `groupCount` groups share the turn. */
+  onTurnStart(groupCount: number): void {
+    this.writes.onTurnStart(groupCount);
+    this.machine.onTurnStart?.(groupCount);
+  }
+
   /** `lateMs` is how late this node's last timer fired. */
   tick(now: Millis, lateMs: Millis): void {
     if (this.raft.view.rests) this.raft.passTime(now);
@@ -243,6 +249,11 @@ export class Group<M extends Machine = Machine> {
   /** Whether an entry is partly applied, so that {@link goOnApplying} must be called in the next loop iteration. */
   get isApplying(): boolean {
     return this.applier.isBehind;
+  }
+
+  /** Whether writes wait for their check, which continues in the next loop iteration. */
+  get isChecking(): boolean {
+    return this.writes.isChecking;
   }
 
   goOnApplying(): void {

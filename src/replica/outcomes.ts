@@ -1,4 +1,5 @@
 /** The outcomes of requests to a node. They are values rather than errors, because none is exceptional. */
+import type { ProaError } from "../lib/errors.ts";
 import type { Index, NodeId } from "../raft/mod.ts";
 
 /** Why a node rejected a request before it could take effect. */
@@ -22,6 +23,8 @@ export interface Refusal {
   readonly leader: NodeId | null;
   /** Set on an `overloaded` read whose response exceeded the size limit. Retrying it unchanged cannot help. */
   readonly isTooLarge?: true;
+  /** Set on an `overloaded` write that failed its own check. Retrying it unchanged cannot help. */
+  readonly error?: ProaError;
 }
 
 /** The three outcomes of a write (rule C2). */

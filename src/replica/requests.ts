@@ -1,4 +1,6 @@
 /** The requests that a group accepts. */
+import type { ProaError } from "../lib/errors.ts";
+import type { Steps } from "../lib/steps.ts";
 import type { WriteOutcome } from "./outcomes.ts";
 
 /**
@@ -17,7 +19,11 @@ export interface WriteRequest {
   readonly owned?: boolean;
   /** A value for the payload header; 0 by default. Requests with different stamps never share an entry. */
   readonly stamp?: number;
+  readonly check?: WriteCheck | null;
 }
+
+/** Runs on the leader before commands are proposed, if necessary over several turns. An error rejects the request. */
+export type WriteCheck = (commands: Uint8Array) => Steps<ProaError | null>;
 
 /** Queues commands for the next entry. */
 export type Propose = (request: WriteRequest, done: (outcome: WriteOutcome) => void) => void;

@@ -117,7 +117,7 @@ export class Turns {
     const groups = this.takeListed();
     for (const { group } of groups) {
       if (group.raft.isRefused) throw refusedDirectory(this.ports.self, group.raft.view);
-      group.machine.onTurnStart?.(groups.length);
+      group.onTurnStart(groups.length);
       group.tick(now, lateMs);
       group.submit(now);
     }
@@ -204,7 +204,7 @@ export class Turns {
   private endTurnOf(hosted: HostedGroup): void {
     const { group, events } = hosted;
     group.goOnReading();
-    if (group.snapshotter.work(group.raft) || group.isApplying) this.wake(hosted);
+    if (group.snapshotter.work(group.raft) || group.isApplying || group.isChecking) this.wake(hosted);
     hosted.noteCommitted();
     group.machine.onTurnEnd?.();
     events.settle(group.raft.view.term);

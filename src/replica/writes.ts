@@ -2,7 +2,7 @@
 import { ByteWriter } from "../lib/byte_writer.ts";
 import type { Entry, EntryId, Index, Millis, Raft } from "../raft/mod.ts";
 import { Admission } from "./admission.ts";
-import { Batcher } from "./batcher.ts";
+import { Batcher, type BatchPart } from "./batcher.ts";
 import type { GroupMetrics } from "./group_metrics.ts";
 import type { ReplicaLimits } from "./limits.ts";
 import type { PayloadFormat } from "./machine.ts";
@@ -10,9 +10,14 @@ import type { WriteOutcome } from "./outcomes.ts";
 import { refuse, refuseAsNonLeader } from "./refusals.ts";
 import type { WriteRequest } from "./requests.ts";
 import { Waiters } from "./waiters.ts";
+import { WriteChecks } from "./write_checks.ts";
 
 export class Writes {
   private readonly admission: Admission;
+  private readonly checks = new WriteChecks((request, part, error) => {
+    if (error === null) this.batcher.add(request, part);
+    else part.done({ ...refuse(this.raft.view, "overloaded"), error });
+  });
   private readonly batcher: Batcher;
   private readonly waiters: Waiters;
   private readonly results = new ByteWriter(4096);
@@ -43,17 +48,28 @@ export class Writes {
     }
     const enteredAt = now();
     admission.enter(burden);
-    this.batcher.add(request, {
+    const part: BatchPart = {
       count,
       done: (outcome) => {
         if (outcome.kind === "applied") admission.leaveApplied(burden, { enteredAt, now: now() });
         else {
           admission.leave(burden);
-          metrics.failedWrites[outcome.reason]++;
+          if (!("error" in outcome)) metrics.failedWrites[outcome.reason]++;
         }
         done(outcome);
       },
-    });
+    };
+    if ((request.check ?? null) === null && this.checks.isEmpty) this.batcher.add(request, part);
+    else this.checks.add(request, part);
+  }
+
+  onTurnStart(groupCount: number): void {
+    this.checks.onTurnStart(groupCount);
+  }
+
+  /** Whether checks remain, so that {@link submit} must be called in the next loop iteration. */
+  get isChecking(): boolean {
+    return !this.checks.isEmpty;
   }
 
   /** The number of client commands waiting to be committed and applied. */
@@ -68,6 +84,7 @@ export class Writes {
 
   /** Group commit: proposes the queued commands, unless the pipeline is full and they make only a small entry. */
   submit(): void {
+    this.checks.run();
     const { log, role } = this.raft.view;
     const { uncommittedProposalsMax, batchBytesMin } = this.limits;
     const isFull = role.kind === "leader" && log.lastIndex - log.commitIndex >= uncommittedProposalsMax;
@@ -91,7 +108,11 @@ export class Writes {
 
   private refuseQueued(): void {
     const refusal = refuseAsNonLeader(this.raft.view);
-    for (const part of this.batcher.takeAll()) part.done(refusal);
+    for (const part of this.takeQueued()) part.done(refusal);
+  }
+
+  private takeQueued(): readonly BatchPart[] {
+    return [...this.batcher.takeAll(), ...this.checks.takeAll()];
   }
 
   /** The buffer for the results of `entry`; null if no client is waiting. Called before the entry begins. */
@@ -129,7 +150,7 @@ export class Writes {
   }
 
   stop(): void {
-    for (const part of this.batcher.takeAll()) part.done(refuse(this.raft.view, "stopping"));
+    for (const part of this.takeQueued()) part.done(refuse(this.raft.view, "stopping"));
     this.waiters.fail("stopping");
   }
 }

@@ -7,7 +7,7 @@ import type { Access } from "./access/access.ts";
 import { stranger } from "./access/caller.ts";
 import { groupZero, spaceOf } from "./group.ts";
 import type { ServiceRequest } from "./request.ts";
-import { quotaProblem } from "./spaces/quota.ts";
+import { quotaCheck } from "./spaces/quota.ts";
 import { capacityError } from "./alarms.ts";
 
 /** Returns the error that prevents the proposal; otherwise returns null, and the node calls `done`. */
@@ -18,8 +18,7 @@ export function propose(
 ): ProaError | null {
   const alarm = node.health.blocking(group, body);
   if (alarm !== null) return capacityError(alarm);
-  const full = quotaProblem({ node, group }, body);
-  if (full !== null) return full;
+  const check = quotaCheck({ node, group }, body);
   const { rules } = access;
   let commands = body;
   try {
@@ -32,7 +31,7 @@ export function propose(
     throw error;
   }
   const stamp = group === groupZero ? rules.stamp : 0; // only the store of `default` knows the access policy
-  node.write(group, { commands, count, owned: inFrame === true && commands === body, stamp }, done);
+  node.write(group, { commands, count, owned: inFrame === true && commands === body, stamp, check }, done);
   return null;
 }
 

@@ -1,6 +1,8 @@
 /** What commands would add to the keys: the same as they add once they are applied. */
 import { expect, test } from "bun:test";
 import { Store } from "../../src/kv/mod.ts";
+import { seededRandom } from "../../src/lib/random.ts";
+import { runToEnd } from "../../src/lib/steps.ts";
 import { apply, bytes, del, delRange, encodeCommands, put, type TestCommand, type TestOperation } from "./driver.ts";
 
 const txn = (then: readonly TestOperation[], otherwise: readonly TestOperation[] = []): TestCommand => ({
@@ -9,6 +11,9 @@ const txn = (then: readonly TestOperation[], otherwise: readonly TestOperation[]
   then,
   else: otherwise,
 });
+
+const growthOf = (store: Store, commands: readonly TestCommand[]): number =>
+  runToEnd(store.growthBy(encodeCommands(commands)));
 
 const id = { born: 0, session: "s", seq: 1 };
 
@@ -37,7 +42,7 @@ for (const [name, growth, commands] of cases) {
   test(name, () => {
     const store = filled();
     const before = store.memory.data;
-    expect(store.growthBy(encodeCommands(commands))).toBe(growth);
+    expect(growthOf(store, commands)).toBe(growth);
     expect(store.memory.data).toBe(before);
     apply(store, ...commands);
     expect(store.memory.data - before).toBe(growth);
@@ -47,9 +52,60 @@ for (const [name, growth, commands] of cases) {
 test("of a transaction the branch that adds more counts, and a request that was answered adds nothing", () => {
   const store = filled();
   const branches = [[put("b", "1")], [put("b", "12345")]] as const;
-  expect(store.growthBy(encodeCommands([txn(...branches), put("b", bytes("12345"))]))).toBe(6);
+  expect(growthOf(store, [txn(...branches), put("b", bytes("12345"))])).toBe(6);
   const once: TestCommand = { kind: "once", id, commands: [put("c", "12")] };
   apply(store, once);
   apply(store, del("c"));
-  expect(store.growthBy(encodeCommands([once]))).toBe(0);
+  expect(growthOf(store, [once])).toBe(0);
+});
+
+function times<Item>(count: number, make: (at: number) => Item): Item[] {
+  return Array.from({ length: count }, (_, at) => make(at));
+}
+
+test("the estimate equals the growth for random batches", () => {
+  const random = seededRandom(1);
+  const key = (): string => `${random.integer(10, 30)}`;
+  const operation = () => {
+    const choice = random.next();
+    if (choice < 0.7) return put(key(), "v".repeat(random.integer(0, 4)));
+    return choice < 0.85 ? ({ kind: "delete", key: key() } as const) : delRange(key(), key());
+  };
+  const store = new Store();
+  for (let round = 0; round < 300; round++) {
+    const commands = times(20, () => operation()).map((one) => (random.next() < 0.3 ? txn([one], [one]) : one));
+    const [before, growth] = [store.memory.data, growthOf(store, commands)];
+    apply(store, ...commands);
+    expect(store.memory.data - before).toBe(growth);
+  }
+});
+
+/** The total cost of an estimate, and that of its largest step. */
+function costOf(store: Store, commands: readonly TestCommand[]): { readonly total: number; readonly step: number } {
+  const costs = [...store.growthBy(encodeCommands(commands))];
+  return { total: costs.reduce((sum, cost) => sum + cost), step: costs.reduce((a, b) => Math.max(a, b)) };
+}
+
+const batches: Readonly<Record<string, (size: number) => readonly TestCommand[]>> = {
+  transactions: (size) => times(size, (at) => txn(times(16, (offset) => put(`${at}/${offset}`, "1")))),
+  "puts and range deletes": (size) => times(size, (at) => [put(`k${at}`, "1"), delRange("x", "y")]).flat(),
+  "range deletes in branches that do not count": (size) => [
+    ...times(10 * size, (at) => put(`k${at}`, "1")),
+    ...times(size, () => txn([], [delRange("k", "l")])),
+  ],
+};
+
+for (const [name, batch] of Object.entries(batches))
+  test(`the estimate for ${name} is linear and takes small steps`, () => {
+    const [small, large] = [costOf(new Store(), batch(200)), costOf(new Store(), batch(800))];
+    expect(large.total).toBeLessThan(4.5 * small.total);
+    expect(large.step).toBeLessThan(10);
+  });
+
+test("a small write counts only as many keys of a deleted range as it needs", () => {
+  const store = new Store();
+  apply(store, ...times(2000, (at) => put(`k${at}`, "value")));
+  const commands = [delRange("k", "l"), put("new", "value")];
+  expect(growthOf(store, commands)).toBeLessThan(0);
+  expect(costOf(store, commands).total).toBeLessThan(encodeCommands(commands).length);
 });

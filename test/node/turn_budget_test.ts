@@ -1,10 +1,12 @@
-/** Entries and reads that are each small share the budget of a turn. */
+/** Entries, reads and the checks of writes share the budget of a turn. */
 import { expect, test } from "bun:test";
 import { ByteReader } from "../../src/lib/byte_reader.ts";
 import { ByteWriter } from "../../src/lib/byte_writer.ts";
+import { ProaError } from "../../src/lib/errors.ts";
+import type { Steps } from "../../src/lib/steps.ts";
 import type { Node } from "../../src/node/mod.ts";
 import { readRangeAnswer, writeRange } from "../../src/wire/mod.ts";
-import { bytes, encodeCommands } from "../kv/driver.ts";
+import { bytes, encodeCommands, put } from "../kv/driver.ts";
 import { TestCluster, textOf } from "./cluster.ts";
 
 const keyCount = 60;
@@ -61,3 +63,35 @@ for (const consistency of ["stale", "linearizable"] as const)
     expect(mostPerTurn(cluster, () => sizes.length)).toBeLessThanOrEqual(4);
     expect(sizes).toEqual(Array.from({ length: 40 }, () => keyCount));
   });
+
+/** A check that takes several turns. */
+function* slowCheck(error: ProaError | null): Steps<ProaError | null> {
+  for (let step = 0; step < 100; step++) yield 1000;
+  return error;
+}
+
+test("writes keep their order while a check takes several turns, and a failed check rejects only its write", () => {
+  const { cluster, node } = filled();
+  const error = new ProaError("QUOTA_EXCEEDED", "full");
+  const ends: unknown[] = [];
+  const checks = [() => slowCheck(null), null, () => slowCheck(error)];
+  for (const [at, check] of checks.entries()) {
+    const commands = encodeCommands([put("key", `${at}`)]);
+    node.write(0, { commands, count: 1, check }, (end) => (ends[at] = "error" in end ? end.error : end.kind));
+    commands.fill(0);
+  }
+  for (let turn = 0; turn < 3; turn++) cluster.clock.runDeferred();
+  expect(ends).toEqual([]);
+  cluster.settle();
+  expect(ends).toEqual(["applied", "applied", error]);
+  expect(textOf(cluster.get(node, "key", "stale"))).toBe("1");
+});
+
+test("a node that stops rejects the writes that wait for a check", () => {
+  const { cluster, node } = filled();
+  const ends: unknown[] = [];
+  const request = { commands: encodeCommands([put("key", "")]), count: 1, check: () => slowCheck(null) };
+  node.write(0, request, (end) => ends.push(end));
+  cluster.crash(1);
+  expect(ends).toMatchObject([{ kind: "notApplied", reason: "stopping" }]);
+});

@@ -282,8 +282,9 @@ export class Router {
   }
 
   /** The request had no effect, so it may be forwarded or held. */
-  private onRefused(pending: Pending, { reason, leader, isTooLarge }: Refusal): void {
-    if (isTooLarge === true) this.fail(pending, responseTooLargeError());
+  private onRefused(pending: Pending, { reason, leader, isTooLarge, error }: Refusal): void {
+    if (error !== undefined) this.fail(pending, error);
+    else if (isTooLarge === true) this.fail(pending, responseTooLargeError());
     else if (!mayWait(pending.request, reason)) this.refuse(pending, reason, leader);
     else if (reason === "notLeader" && leader !== null && leader !== this.options.node.id)
       this.forwardTo(pending, leader);

@@ -2,19 +2,25 @@
  * Space quotas. The leader rejects writes that would grow a full space. Reads and writes that free space are allowed.
  */
 import { ProaError } from "../../lib/errors.ts";
+import type { Steps } from "../../lib/steps.ts";
+import type { WriteCheck } from "../../node/mod.ts";
 import { groupZero, type ServedGroup } from "../group.ts";
 
 /**
- * The error if `commands` would exceed the quota. Null otherwise, without a quota, or if this node is not the leader.
+ * The check that `commands` must pass before they are proposed. Commands add less than their own length, so only a
+ * nearly full space needs a check.
  */
-export function quotaProblem({ node, group }: ServedGroup, commands: Uint8Array): ProaError | null {
-  const space = group === groupZero ? null : node.spaces.byId(group);
-  if (space === null || space.quotaBytes === 0) return null;
-  const { role, bytes } = node.view(group);
-  // Commands add less than their own length, so the exact growth is computed only for a nearly full space.
-  if (role !== "leader" || bytes + commands.length <= space.quotaBytes) return null;
-  const growth = node.growthBy(group, commands);
-  if (growth <= 0 || bytes + growth <= space.quotaBytes) return null;
+export function quotaCheck({ node, group }: ServedGroup, { length }: Uint8Array): WriteCheck | null {
+  const quotaBytes = group === groupZero ? 0 : (node.spaces.byId(group)?.quotaBytes ?? 0);
+  if (quotaBytes === 0 || node.view(group).bytes + length <= quotaBytes) return null;
+  return (commands) => quotaProblem({ node, group }, commands);
+}
+
+function* quotaProblem({ node, group }: ServedGroup, commands: Uint8Array): Steps<ProaError | null> {
+  const growth = yield* node.growthBy(group, commands);
+  const space = node.spaces.byId(group);
+  const { bytes } = node.view(group);
+  if (space === null || space.quotaBytes === 0 || growth <= 0 || bytes + growth <= space.quotaBytes) return null;
   const { name, quotaBytes } = space;
   return new ProaError(
     "QUOTA_EXCEEDED",
