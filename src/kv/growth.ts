@@ -1,6 +1,15 @@
 /** Estimates how much commands would add to the live keys and values, so that a quota credits what they replace. */
 import { runToEnd, type Steps } from "../lib/steps.ts";
-import { CommandCursor, decodeAs, decodeLease, decodeOnce, decodeTxn, decodeWithin, keyText } from "../wire/mod.ts";
+import {
+  CommandCursor,
+  decodeAs,
+  decodeLease,
+  decodeOnce,
+  decodeTxn,
+  decodeWithin,
+  keyText,
+  type Txn,
+} from "../wire/mod.ts";
 import { compareTexts, newOrderedKeys, noRow } from "./memory/mod.ts";
 import type { StoreState } from "./store_state.ts";
 import { commandCost, costOfCoding } from "./work.ts";
@@ -8,16 +17,19 @@ import { commandCost, costOfCoding } from "./work.ts";
 /** At most this many stored keys of deleted ranges are counted. The rest are credited only after they are deleted. */
 const countedKeysMax = 1000;
 
-/** Key sizes in bytes; 0 means deleted. */
-type Sizes = Map<string, number>;
+/** The cost from which a step ends. Pausing nested generators costs as much as several keys. */
+const stepCost = 256;
 
 /**
  * Growth in bytes, negative if the commands free space; a large negative result is only an upper bound. Assumes that
  * all conditions hold and uses the larger of a transaction's two branches, because earlier entries may still change the
  * outcome. The work is linear in the size of the commands. Entries may be applied between the steps.
  */
-export function growthBy(state: StoreState, commands: Uint8Array): Steps<number> {
-  return new Estimate(state, commands.length).ofCommands(commands);
+export function* growthBy(state: StoreState, commands: Uint8Array): Steps<number> {
+  const estimate = new Estimate(state, commands.length);
+  const growth = yield* estimate.ofCommands(commands);
+  yield estimate.takeCost();
+  return growth;
 }
 
 /** Whether the commands can add a lease or a version of a key without freeing more than they add. */
@@ -40,21 +52,22 @@ function createsRecord(state: StoreState, commands: Uint8Array): boolean {
   return false;
 }
 
-/** The effect of one branch of a transaction, or of one range delete. */
-interface Effect {
-  readonly sizes: Sizes;
-  growth: number;
-}
+/** Replaced sizes, in the order of their replacement. A key without an earlier size has `undefined`. */
+type Undo = { readonly key: string; readonly size: number | undefined }[];
 
 class Estimate {
-  /** The sizes after the preceding commands. */
-  private readonly sizes: Sizes = new Map();
+  /** The sizes of keys after the preceding commands, in bytes; 0 means deleted. */
+  private readonly sizes = new Map<string, number>();
+  /** Records the changes of the branch that is being estimated. */
+  private undo: Undo | null = null;
   /** The keys that those commands put. They are sorted only when a range delete needs them. */
   private readonly sortedPuts = newOrderedKeys(compareTexts);
   private readonly unsortedPuts: string[] = [];
   private storedKeysLeft = countedKeysMax;
   /** How many more keys of {@link sortedPuts} may be visited. Branches that do not count could revisit them endlessly. */
   private putKeysLeft = countedKeysMax;
+  /** The cost of the current step. */
+  private cost = 0;
 
   /** `creditMax` is more than the commands can add, so a range that frees as much need not be counted further. */
   constructor(
@@ -62,33 +75,42 @@ class Estimate {
     private readonly creditMax: number,
   ) {}
 
+  takeCost(): number {
+    const { cost } = this;
+    this.cost = 0;
+    return cost;
+  }
+
+  /** Adds to the cost of the step. Returns whether the step is over. */
+  private isOver(cost: number): boolean {
+    return (this.cost += cost) >= stepCost;
+  }
+
   *ofCommands(commands: Uint8Array): Steps<number> {
     let sum = 0;
-    for (const command = new CommandCursor(commands); command.next();) sum += yield* this.ofCommand(command);
+    for (const command = new CommandCursor(commands); command.next();) {
+      if (this.isOver(commandCost + costOfCoding(command.keyLength))) yield this.takeCost();
+      sum += command.kind === "put" || command.kind === "delete" ? this.ofKey(command) : yield* this.ofCommand(command);
+    }
     return sum;
   }
 
+  private ofKey(command: CommandCursor): number {
+    const key = command.keyText();
+    const size = command.kind === "put" ? command.keyLength + command.restLength : 0;
+    this.putKeysLeft += 2; // once for each branch
+    return size - (this.resize(key, size) ?? this.storedSize(command));
+  }
+
   private *ofCommand(command: CommandCursor): Steps<number> {
-    yield commandCost + costOfCoding(command.keyLength);
     switch (command.kind) {
       case "put":
-      case "delete": {
-        const key = command.keyText();
-        const growth = sizeAfter(command) - (this.sizes.get(key) ?? this.storedSize(command));
-        this.setSize(key, sizeAfter(command));
-        return growth;
-      }
-      case "deleteRange": {
-        const effect: Effect = { sizes: new Map(), growth: 0 };
-        yield* this.deleteRange(command, effect);
-        return yield* this.accept(effect);
-      }
-      case "txn": {
-        const txn = decodeTxn(command.body());
-        yield commandCost + txn.compare.length;
-        const [then, otherwise] = [yield* this.ofBranch(txn.then), yield* this.ofBranch(txn.else)];
-        return yield* this.accept(otherwise.growth > then.growth ? otherwise : then);
-      }
+      case "delete":
+        return this.ofKey(command);
+      case "deleteRange":
+        return this.storedKeysLeft <= 0 ? 0 : (yield* this.ofPutsIn(command)) + this.ofStoredIn(command);
+      case "txn":
+        return yield* this.ofTxn(decodeTxn(command.body()));
       case "once": {
         const { sessions } = this.state;
         const once = decodeOnce(command.body());
@@ -104,73 +126,71 @@ class Estimate {
     }
   }
 
-  /** A valid branch never deletes a key that it puts, so its range deletes ignore its own puts. */
-  private *ofBranch(branch: Uint8Array): Steps<Effect> {
-    const effect: Effect = { sizes: new Map(), growth: 0 };
-    for (const operation = new CommandCursor(branch); operation.next();) {
-      yield commandCost + costOfCoding(operation.keyLength);
-      if (operation.kind === "deleteRange") yield* this.deleteRange(operation, effect);
-      else if (operation.kind !== "query")
-        this.resize(effect, operation.keyText(), { stored: this.storedSize(operation), after: sizeAfter(operation) });
-    }
-    return effect;
+  /** Keeps the changes of the branch that adds more. */
+  private *ofTxn(txn: Txn): Steps<number> {
+    this.cost += commandCost + txn.compare.length;
+    const undoElse: Undo = (this.undo = []);
+    const otherwise = txn.else.length === 0 ? 0 : yield* this.ofCommands(txn.else);
+    const redoElse: Undo = (this.undo = []);
+    if (undoElse.length > 0) yield* this.restore(undoElse);
+    const undoThen: Undo = (this.undo = []);
+    const then = yield* this.ofCommands(txn.then);
+    this.undo = null;
+    if (then >= otherwise) return then;
+    yield* this.restore(undoThen);
+    yield* this.restore(redoElse);
+    return otherwise;
   }
 
-  private *deleteRange(command: CommandCursor, effect: Effect): Steps {
-    if (this.storedKeysLeft <= 0) return;
-    yield* this.deletePuts({ start: command.keyText(), end: command.endText() }, effect);
-    const { keys } = this.state;
-    const enough = effect.growth - this.creditMax;
-    const { storedKeysLeft } = this;
-    keys.scan(command.rangeView(), (number, row) => {
-      const key = keys.table.bytes(number);
-      this.resize(effect, keyText(key), { stored: key.length + keys.versions.rows.length(row), after: 0 });
-      return --this.storedKeysLeft > 0 && effect.growth > enough;
-    });
-    this.storedKeysLeft--; // an empty range counts too
-    yield storedKeysLeft - this.storedKeysLeft;
+  private *restore(undo: Undo): Steps {
+    for (const { key, size } of undo.toReversed()) {
+      this.resize(key, size);
+      if (this.isOver(1)) yield this.takeCost();
+    }
   }
 
   /** Deletes the keys of a range that preceding commands put. */
-  private *deletePuts({ start, end }: { readonly start: string; readonly end: string | null }, effect: Effect): Steps {
+  private *ofPutsIn(range: CommandCursor): Steps<number> {
     const { sortedPuts, unsortedPuts } = this;
     for (let key = unsortedPuts.pop(); key !== undefined; key = unsortedPuts.pop()) {
-      if (this.sizes.get(key) !== 0) sortedPuts.add(key);
-      yield commandCost;
+      sortedPuts.add(key);
+      if (this.isOver(commandCost)) yield this.takeCost();
     }
-    for (const key of sortedPuts.from(start)) {
-      if ((end !== null && key >= end) || this.putKeysLeft === 0) return;
-      this.putKeysLeft--;
-      this.resize(effect, key, { stored: 0, after: 0 });
-      yield 1;
-    }
-  }
-
-  private resize(
-    effect: Effect,
-    key: string,
-    { stored, after }: { readonly stored: number; readonly after: number },
-  ): void {
-    effect.growth += after - (effect.sizes.get(key) ?? this.sizes.get(key) ?? stored);
-    effect.sizes.set(key, after);
-  }
-
-  /** Lets later commands see the effect. Returns its growth. */
-  private *accept({ sizes, growth }: Effect): Steps<number> {
-    for (const [key, size] of sizes) {
-      this.setSize(key, size);
-      yield 1;
+    const [start, end] = [range.keyText(), range.endText()];
+    let growth = 0;
+    for (; this.putKeysLeft > 0; this.putKeysLeft--) {
+      const [key] = sortedPuts.from(start);
+      if (key === undefined || (end !== null && key >= end)) break;
+      sortedPuts.delete(key);
+      if (this.sizes.has(key)) growth -= this.resize(key, 0) ?? 0;
+      if (this.isOver(2 * commandCost)) yield this.takeCost();
     }
     return growth;
   }
 
-  private setSize(key: string, size: number): void {
-    this.sizes.set(key, size);
-    if (size === 0) this.sortedPuts.delete(key);
-    else {
-      this.unsortedPuts.push(key);
-      this.putKeysLeft += 2; // once for each branch
-    }
+  /** Deletes the stored keys of a range. */
+  private ofStoredIn(range: CommandCursor): number {
+    const { keys } = this.state;
+    const { storedKeysLeft } = this;
+    let growth = 0;
+    keys.scan(range.rangeView(), (number, row) => {
+      const key = keys.table.bytes(number);
+      growth -= this.resize(keyText(key), 0) ?? key.length + keys.versions.rows.length(row);
+      return --this.storedKeysLeft > 0 && growth > -this.creditMax;
+    });
+    this.storedKeysLeft--; // an empty range counts too
+    this.cost += storedKeysLeft - this.storedKeysLeft;
+    return growth;
+  }
+
+  /** Returns the previous size, if a preceding command set it. */
+  private resize(key: string, size: number | undefined): number | undefined {
+    const previous = this.sizes.get(key);
+    this.undo?.push({ key, size: previous });
+    if (size === undefined) this.sizes.delete(key);
+    else this.sizes.set(key, size);
+    if (size !== undefined && size > 0) this.unsortedPuts.push(key);
+    return previous;
   }
 
   private storedSize({ commands, keyStart, keyEnd, keyLength }: CommandCursor): number {
@@ -178,9 +198,4 @@ class Estimate {
     const row = keys.find(commands, keyStart, keyEnd);
     return row === noRow ? 0 : keyLength + keys.versions.rows.length(row);
   }
-}
-
-/** The size of the key after a put or delete. */
-function sizeAfter({ kind, keyLength, restLength }: CommandCursor): number {
-  return kind === "put" ? keyLength + restLength : 0;
 }

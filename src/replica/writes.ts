@@ -1,22 +1,27 @@
 /** The writes of one group: batches commands, proposes them, and responds once they are applied. */
 import { ByteWriter } from "../lib/byte_writer.ts";
+import type { ProaError } from "../lib/errors.ts";
+import { runToEnd } from "../lib/steps.ts";
 import type { Entry, EntryId, Index, Millis, Raft } from "../raft/mod.ts";
 import { Admission } from "./admission.ts";
 import { Batcher, type BatchPart } from "./batcher.ts";
 import type { GroupMetrics } from "./group_metrics.ts";
 import type { ReplicaLimits } from "./limits.ts";
 import type { PayloadFormat } from "./machine.ts";
-import type { WriteOutcome } from "./outcomes.ts";
+import type { Refusal, WriteOutcome } from "./outcomes.ts";
 import { refuse, refuseAsNonLeader } from "./refusals.ts";
 import type { WriteRequest } from "./requests.ts";
 import { Waiters } from "./waiters.ts";
 import { WriteChecks } from "./write_checks.ts";
 
+/** A request up to this size is checked on arrival, which costs about as much as its validation. Bytes. */
+const immediateCheckBytesMax = 16 * 1024;
+
 export class Writes {
   private readonly admission: Admission;
   private readonly checks = new WriteChecks((request, part, error) => {
     if (error === null) this.batcher.add(request, part);
-    else part.done({ ...refuse(this.raft.view, "overloaded"), error });
+    else part.done(this.rejection(error));
   });
   private readonly batcher: Batcher;
   private readonly waiters: Waiters;
@@ -41,6 +46,10 @@ export class Writes {
     const { admission } = this;
     const { now, metrics } = this.ports;
     const { commands, count } = request;
+    const isImmediate = this.checks.isEmpty && commands.length <= immediateCheckBytesMax;
+    const check = request.check ?? null;
+    const error = isImmediate && check !== null ? runToEnd(check(commands)) : null;
+    if (error !== null) return done(this.rejection(error));
     const burden = { bytes: commands.length, count };
     if (!admission.admits(burden)) {
       metrics.failedWrites.overloaded++;
@@ -59,8 +68,12 @@ export class Writes {
         done(outcome);
       },
     };
-    if ((request.check ?? null) === null && this.checks.isEmpty) this.batcher.add(request, part);
+    if (isImmediate || (check === null && this.checks.isEmpty)) this.batcher.add(request, part);
     else this.checks.add(request, part);
+  }
+
+  private rejection(error: ProaError): Refusal {
+    return { ...refuse(this.raft.view, "overloaded"), error };
   }
 
   onTurnStart(groupCount: number): void {

@@ -16,7 +16,7 @@ import { ByteReader, u32At } from "../lib/byte_reader.ts";
 import type { ByteWriter } from "../lib/byte_writer.ts";
 import { CorruptError } from "../lib/errors.ts";
 import type { Scratch } from "../lib/scratch.ts";
-import { keyText } from "./key_text.ts";
+import { keyText, keyTextAt } from "./key_text.ts";
 import { boundProblem, keyProblem, refuse } from "./limits.ts";
 
 export interface PutCommand {
@@ -245,7 +245,7 @@ export class CommandCursor {
 
   /** The key, or the lower end of a range, as {@link keyText}. */
   keyText(): string {
-    return keyText(this.keyView());
+    return keyTextAt(this.commands, this.keyStart, this.keyEnd);
   }
 
   /** The key as a view. */

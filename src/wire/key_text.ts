@@ -4,7 +4,17 @@
  */
 
 export function keyText(key: Uint8Array): string {
-  return Buffer.from(key.buffer, key.byteOffset, key.byteLength).toString("latin1");
+  return keyTextAt(key, 0, key.length);
+}
+
+/** A method of Buffer in all runtimes. It accepts any Uint8Array, and needs no view, which would triple the cost. */
+interface Latin1Slice {
+  readonly latin1Slice: (this: Uint8Array, start: number, end: number) => string;
+}
+
+/** Converts the key `bytes[start, end)`. */
+export function keyTextAt(bytes: Uint8Array, start: number, end: number): string {
+  return (Buffer.prototype as Latin1Slice).latin1Slice.call(bytes, start, end);
 }
 
 /** The inverse of {@link keyText}. */

@@ -49,11 +49,17 @@ export function payloadStamp(payload: Uint8Array): number {
  * Commands that pass will be applied.
  */
 export function validateCommands(commands: Uint8Array, limits: CommandLimits): BatchCheck {
+  return validateWithin(topLevel, commands, limits);
+}
+
+function validateWithin(enclosing: Enclosing, commands: Uint8Array, limits: CommandLimits): BatchCheck {
   const cursor = new CommandCursor(commands);
   let count = 0;
   try {
     for (; cursor.next(); count++) {
-      if (cursor.kind !== "txn") checkBody(cursor); // commandProblem decodes a transaction anyway
+      // commandProblem decodes these two kinds completely.
+      const isDecoded = cursor.kind === "txn" || (cursor.kind === "once" && !enclosing.hasRequestId);
+      if (!isDecoded) checkBody(cursor, enclosing);
       const problem = commandProblem(cursor, limits);
       if (problem !== null) return problem;
     }
@@ -138,7 +144,7 @@ function txnBodyProblem(body: Uint8Array, limits: CommandLimits): Refused | null
 
 /** Validates the commands of a request with an id. */
 function onceBatchProblem(commands: Uint8Array, limits: CommandLimits): Refused | null {
-  const check = validateCommands(commands, limits);
+  const check = validateWithin({ ...topLevel, hasRequestId: true }, commands, limits);
   return check.ok ? null : check;
 }
 

@@ -207,7 +207,24 @@ function branchProblem(
     const problem = operationProblem(operation);
     if (problem !== null) return problem;
   }
-  return count < 2 ? null : repeatedKeyProblem(branch);
+  return count < 2 || putsDistinctKeys(branch, count) ? null : repeatedKeyProblem(branch);
+}
+
+/** The hashes of the keys of one branch. */
+const hashes = new Int32Array(32);
+
+/** A fast test for the usual branch, which is short and only puts. False if the hashes of the keys cannot tell. */
+function putsDistinctKeys(branch: Uint8Array, count: number): boolean {
+  if (count > hashes.length) return false;
+  for (let operation = new CommandCursor(branch), seen = 0; operation.next(); seen++) {
+    if (operation.kind !== "put") return false;
+    let hash = 0;
+    for (let at = operation.keyStart; at < operation.keyEnd; at++)
+      hash = Math.imul(hash ^ (branch[at] ?? 0), 0x1000193);
+    for (let other = 0; other < seen; other++) if (hashes[other] === hash) return false;
+    hashes[seen] = hash;
+  }
+  return true;
 }
 
 /** A branch must not write a key twice, because it is one revision, which has one version of each key. */

@@ -76,7 +76,7 @@ test("writes keep their order while a check takes several turns, and a failed ch
   const ends: unknown[] = [];
   const checks = [() => slowCheck(null), null, () => slowCheck(error)];
   for (const [at, check] of checks.entries()) {
-    const commands = encodeCommands([put("key", `${at}`)]);
+    const commands = encodeCommands([put("key", `${at}`.repeat(at === 0 ? 20_000 : 1))]);
     node.write(0, { commands, count: 1, check }, (end) => (ends[at] = "error" in end ? end.error : end.kind));
     commands.fill(0);
   }
@@ -90,7 +90,11 @@ test("writes keep their order while a check takes several turns, and a failed ch
 test("a node that stops rejects the writes that wait for a check", () => {
   const { cluster, node } = filled();
   const ends: unknown[] = [];
-  const request = { commands: encodeCommands([put("key", "")]), count: 1, check: () => slowCheck(null) };
+  const request = {
+    commands: encodeCommands([put("key", "v".repeat(20_000))]),
+    count: 1,
+    check: () => slowCheck(null),
+  };
   node.write(0, request, (end) => ends.push(end));
   cluster.crash(1);
   expect(ends).toMatchObject([{ kind: "notApplied", reason: "stopping" }]);
