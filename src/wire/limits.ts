@@ -53,17 +53,19 @@ export function refused(code: Refused["code"], message: string): Refused {
 /** Validates a key of `length` bytes for `action` ("put", "get"). Returns null if it is valid. */
 export function keyProblem(action: string, length: number): Refused | null {
   if (length === 0) return refused("INVALID_REQUEST", `Cannot ${action}: the key is empty`);
-  return lengthProblem(`Cannot ${action}: the key`, length, { bytesMax: keyBytesMax });
+  return length <= keyBytesMax ? null : tooLarge(`Cannot ${action}: the key`, length, { bytesMax: keyBytesMax });
 }
 
 /** Validates the length of a range's `bound` ("start" or "end"). Returns null if it is valid. Empty means unbounded. */
 export function boundProblem(action: string, bound: "start" | "end", length: number): Refused | null {
-  return lengthProblem(`Cannot ${action}: the ${bound} of the range`, length, { bytesMax: rangeBoundBytesMax });
+  if (length <= rangeBoundBytesMax) return null;
+  return tooLarge(`Cannot ${action}: the ${bound} of the range`, length, { bytesMax: rangeBoundBytesMax });
 }
 
 /** Validates a value of `length` bytes. Returns null if it is valid. */
 export function valueProblem(action: string, length: number, limits: CommandLimits): Refused | null {
-  return lengthProblem(`Cannot ${action}: the value`, length, { bytesMax: limits.valueBytesMax });
+  if (length <= limits.valueBytesMax) return null;
+  return tooLarge(`Cannot ${action}: the value`, length, { bytesMax: limits.valueBytesMax });
 }
 
 /** Throws a validation failure as a {@link ProaError}. For encoders, which must not write what decoders reject. */
@@ -71,8 +73,7 @@ export function refuse(problem: Refused | null): void {
   if (problem !== null) throw new ProaError(problem.code, problem.message);
 }
 
-function lengthProblem(subject: string, length: number, limit: { readonly bytesMax: number }): Refused | null {
-  if (length <= limit.bytesMax) return null;
+function tooLarge(subject: string, length: number, limit: { readonly bytesMax: number }): Refused {
   return refused("TOO_LARGE", `${subject} has ${length} bytes, the limit is ${limit.bytesMax}`);
 }
 
@@ -81,5 +82,5 @@ const entryBytesMax = 8 * 1024 * 1024 - 64 * 1024;
 
 /** Throws TOO_LARGE if commands of this length could not be replicated. */
 export function checkEntrySize(length: number): void {
-  refuse(lengthProblem("Cannot write: the log entry", length, { bytesMax: entryBytesMax }));
+  if (length > entryBytesMax) refuse(tooLarge("Cannot write: the log entry", length, { bytesMax: entryBytesMax }));
 }

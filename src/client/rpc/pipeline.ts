@@ -34,6 +34,9 @@ const flightBytesMax = 16 * 1024 * 1024;
 /** How long to wait for one node before trying another, in milliseconds; doubles with each attempt. */
 const shareMs = 1000;
 
+/** A rejected frame is split into this many parts. With two, a node would check each call of a large frame 13 times. */
+const splitPartsMax = 16;
+
 export class Pipeline {
   private readonly options: PipelineOptions;
   private readonly queue = new RingQueue<Call>();
@@ -224,15 +227,16 @@ export class Pipeline {
     }
   }
 
-  /** Resends a frame as two halves. None of its calls has taken effect. */
-  private split(frame: Frame): void {
-    const middle = frame.calls.length >> 1;
-    const halves = [this.newFrame(), this.newFrame()] as const;
-    for (const [at, call] of frame.calls.entries()) {
+  /** Resends a frame in several parts. None of its calls has taken effect. */
+  private split({ calls }: Frame): void {
+    const size = Math.ceil(calls.length / splitPartsMax);
+    const parts: Frame[] = [];
+    for (const [at, call] of calls.entries()) {
       if (call.phase === "sent") call.phase = "waiting";
-      halves[at < middle ? 0 : 1].add(call);
+      if (at % size === 0) parts.push(this.newFrame());
+      parts.at(-1)?.add(call);
     }
-    for (const half of halves) this.launch(half);
+    for (const part of parts) this.launch(part);
   }
 
   /** Resends reads in the smallest batches: the response may have been too large for the node or the connection. */
