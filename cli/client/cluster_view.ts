@@ -1,5 +1,6 @@
 /** Combines the status reports of the nodes into one view of the cluster. Sends no requests. */
 import type { NodeReport, PeerReport } from "../../src/client/node_status.ts";
+import { keyOf } from "../../src/client/node_status.ts";
 import { type Alarm, stopsNode } from "../../src/lib/alarms.ts";
 import { assess, replicating, unavailableText, type Verdict } from "../../src/lib/cluster_health.ts";
 
@@ -200,14 +201,17 @@ function disagreementsOf(reports: readonly NodeReport[]): readonly string[] {
     },
     {
       many: "cluster keys",
-      of: ({ transport }: NodeReport) => transport.key ?? "none",
+      of: keyOf,
       fix: "give all the same --cluster-key-file",
     },
   ];
   return ways.flatMap(({ many, of, fix }) => {
-    const groups = Map.groupBy(reports, of);
+    const groups = Map.groupBy(
+      reports.filter((report) => of(report) !== null),
+      of,
+    );
     if (groups.size < 2) return [];
-    const parts = [...groups].map(([way, nodes]) => `${way} (${nodes.map(({ node_id }) => node_id).join(", ")})`);
+    const parts = [...groups].map(([way, nodes]) => `${way ?? ""} (${nodes.map(({ node_id }) => node_id).join(", ")})`);
     return [`nodes have different ${many} and cannot communicate: ${parts.join(", ")}; ${fix}`];
   });
 }

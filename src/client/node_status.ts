@@ -1,6 +1,6 @@
 /** Parses the fields of `GET /api/status` that clients use. A response without a required field is rejected. */
-import { isRecord, parseJson } from "../lib/json.ts";
 import type { HealthStatus } from "../lib/alarms.ts";
+import { isRecord, parseJson } from "../lib/json.ts";
 
 /** One node's own view. Field names are as on the wire. */
 export interface NodeReport {
@@ -23,6 +23,8 @@ export interface NodeReport {
     /** The ids of removed members, which cannot be used again. */
     readonly retired?: readonly number[];
   };
+  /** Set until the node has caught up after its start. It then does not report its cluster key. */
+  readonly catching_up?: boolean;
   /** Whether its replicate port accepts unauthenticated peers. Missing on older builds. */
   readonly accepts_strangers?: boolean;
   /** Which of the leader's entries the node cannot accept, and why; null if there is none. */
@@ -50,6 +52,18 @@ export interface PeerReport {
   readonly rtt_ms: number | null;
   readonly state: string;
   readonly active: boolean;
+}
+
+/** The fingerprint of the node's cluster key, or `none`. Null if the node may be withholding it. */
+export function keyOf({
+  transport,
+  catching_up: isCatchingUp = false,
+  last_index: last,
+  members,
+  node_id: id,
+}: NodeReport): string | null {
+  const isFounding = last === 0 && members.voters.includes(id);
+  return transport.key ?? (isCatchingUp && !isFounding ? null : "none");
 }
 
 /** Parses a status report; null if `body` is not one. */

@@ -7,9 +7,9 @@ import type { Quarantine } from "../storage/mod.ts";
 import { Capacity, type Resources } from "./capacity.ts";
 import type { GuardedTransport } from "./guarded_transport.ts";
 import { HashCheck } from "./hash_check.ts";
+import { HistoryRelief } from "./history_relief.ts";
 import { Incarnations } from "./incarnations.ts";
 import { decodeReport, encodeReport, type HashSample, type Report } from "./report.ts";
-import { HistoryRelief } from "./history_relief.ts";
 
 export interface MonitorOptions extends Resources {
   readonly transport: GuardedTransport;
@@ -104,6 +104,10 @@ export class HealthMonitor implements NodeHealth {
     return { alarms: this.alarms, unavailable_spaces: unavailable.map(({ name }) => name) };
   }
 
+  reportedPolicyRevision(): number {
+    return Math.max(0, ...this.livePeers.map(([, { report }]) => report.policy ?? 0));
+  }
+
   onApplied(group: GroupId, { index, payload }: Entry): void {
     if (index % sampleEveryEntries === 0) this.unsent.push(this.sample(group));
     if (this.node.records !== this.records) this.update();
@@ -155,6 +159,7 @@ export class HealthMonitor implements NodeHealth {
       alarms: this.raised,
       hashes: this.quarantine === null ? [...this.unsent.slice(-hashesPerReport), ...current] : [],
       leads: node.ledGroups.filter((group) => node.view(group).ready),
+      policy: node.rules(0).revision,
       rolledBack: this.livePeers.flatMap(([, { report, incarnations }]) => {
         const boot = incarnations.repeatedBoot;
         return boot === null ? [] : [[report.process, boot] as const];

@@ -24,6 +24,8 @@ export interface Report extends Incarnation {
   readonly hashes: readonly HashSample[];
   /** The groups that the sender leads and can serve. */
   readonly leads: readonly GroupId[];
+  /** The revision of the access policy that the sender has applied. Older builds omit it. */
+  readonly policy?: number;
   /** Processes that run on an old copy of their directory, with the highest boot count seen for that directory. */
   readonly rolledBack: readonly (readonly [process: number, boot: number])[];
 }
@@ -44,6 +46,7 @@ function isReport(value: unknown): value is Report {
     Array.isArray(value[name]) && value[name].every(check);
   return (
     ["process", "boot", "uptimeMs"].every((name) => typeof value[name] === "number") &&
+    ["number", "undefined"].includes(typeof value["policy"]) &&
     every("logs", (extent) => hasTypes(extent, ["number", "number", "number"])) &&
     every("alarms", (alarm) => isRecord(alarm) && hasTypes([alarm["node"], alarm["message"]], ["number", "string"])) &&
     every("hashes", (sample) => hasTypes(sample, ["number", "number", "string"])) &&

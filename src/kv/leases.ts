@@ -3,11 +3,11 @@
  * clock. Each node counts down from that value (node/lease_keeper.ts), and the leader logs the expiry.
  */
 import { assert } from "../lib/assert.ts";
-import { type LeaseCheckpoint, type LeaseMoment, leasesMax, type EtcdGrant } from "../wire/mod.ts";
+import { type EtcdGrant, type LeaseCheckpoint, type LeaseMoment, leasesMax } from "../wire/mod.ts";
+import { LeaseAliases } from "./lease_aliases.ts";
 import { LeaseKeys } from "./lease_keys.ts";
 import { newOrderedKeys } from "./memory/mod.ts";
-import { StateHash, hashOfNumbers } from "./state_hash.ts";
-import { LeaseAliases } from "./lease_aliases.ts";
+import { hashOfNumbers, StateHash } from "./state_hash.ts";
 
 /** What a node needs to track a lease's remaining time. */
 export interface LeaseTime extends LeaseMoment {
@@ -42,9 +42,16 @@ export interface LeaseListener {
   onReplaced(): void;
 }
 
+/** Read access to the leases and their keys. */
+export interface LeaseIndex {
+  get(id: number): { readonly keys: Pick<LeaseKeys, "visit"> } | null;
+  /** The store gives new leases ids above this number. */
+  readonly count: number;
+}
+
 export type Grant = Lease | "leaseExists" | "tooManyLeases";
 
-export class Leases {
+export class Leases implements LeaseIndex {
   listener: LeaseListener | null = null;
   readonly aliases = new LeaseAliases();
   /** In the order of their grants. */

@@ -24,7 +24,7 @@
  */
 export type { ImportedLease, ImportedVersion } from "./imported_state.ts";
 export type { LeaseClock } from "./lease_queries.ts";
-export type { LeaseListener, LeaseTime } from "./leases.ts";
+export type { LeaseIndex, LeaseListener, LeaseTime } from "./leases.ts";
 export type { LongRead } from "./long_read.ts";
 export type { CursorRange, RangeCursor } from "./range_cursor.ts";
 export { type ClusterRecord, Records, recordsBytesMax } from "./records.ts";

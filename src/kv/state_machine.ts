@@ -4,7 +4,7 @@ import type { ByteWriter } from "../lib/byte_writer.ts";
 import type { Steps } from "../lib/steps.ts";
 import type { Entry, Index } from "../raft/mod.ts";
 import type { ImageSink, ImageSource } from "../replica/mod.ts";
-import type { LeaseListener, LeaseTime } from "./leases.ts";
+import type { LeaseIndex, LeaseListener, LeaseTime } from "./leases.ts";
 import type { LongRead } from "./long_read.ts";
 import type { CursorRange, RangeCursor } from "./range_cursor.ts";
 import type { ReadEnd, ReadOptions } from "./reading.ts";
@@ -80,6 +80,8 @@ export interface StateMachine {
   compactionDueBefore(held: number): number | null;
   /** Every lease, with its remaining time according to the log. Leases must not change during the iteration. */
   leases(): Iterable<LeaseTime>;
+  /** The keys of the leases. Includes the effects of an entry that is partly applied. */
+  readonly leaseIndex: LeaseIndex;
   /** Sets the listener for lease events, replacing the previous one. */
   listenToLeases(listener: LeaseListener): void;
   /** Equal on all nodes that have applied the same index: 16 hexadecimal digits. */

@@ -12,7 +12,7 @@ import type { CommandCursor } from "../wire/mod.ts";
 import { areOfSingleKeys, payloadCursor, payloadStamp } from "../wire/mod.ts";
 import { Application, applyToKeys, newResult, skipAll } from "./application.ts";
 import { Restoration, StoreImage } from "./images/mod.ts";
-import type { LeaseListener, LeaseTime } from "./leases.ts";
+import type { LeaseIndex, LeaseListener, LeaseTime } from "./leases.ts";
 import { addsData, growthBy } from "./growth.ts";
 import { type ImportedState, importState } from "./imported_state.ts";
 import { LongRead } from "./long_read.ts";
@@ -193,6 +193,10 @@ export class Store implements StateMachine {
     if (isHeld && held <= compactedRevision) return null; // skips the costly computation of the due revision
     const due = this.compactionDue;
     return due === null || !isHeld ? due : Math.min(due, held);
+  }
+
+  get leaseIndex(): LeaseIndex {
+    return this.state.keys.leases;
   }
 
   leases(): Iterable<LeaseTime> {

@@ -8,6 +8,8 @@ export interface NodeHealth {
   /** The alarm that forbids proposing `commands` on this node now. */
   blocking(group: GroupId, commands: Uint8Array): Alarm | null;
   status(): HealthStatus;
+  /** The highest revision of the access policy that a reachable peer has reported. */
+  reportedPolicyRevision(): number;
   /** Called after each entry has been applied completely. */
   onApplied(group: GroupId, entry: Entry): void;
   /** Whether the disk has room for another snapshot of the group. */
@@ -19,6 +21,7 @@ export const unmonitored: NodeHealth = {
   outOfService: null,
   blocking: () => null,
   status: () => ({ alarms: [], unavailable_spaces: [] }),
+  reportedPolicyRevision: () => 0,
   onApplied: () => undefined,
   hasRoomForSnapshot: () => true,
 };

@@ -9,7 +9,10 @@
  * | compaction and lease expiry | `housekeeping.ts`, `page_holds.ts`, `lease_keeper.ts` |
  * | one group per space | `hosted_groups.ts`, `space_keeper.ts`, `space_members.ts`, `node_heartbeats.ts` |
  */
+export type { LeaseIndex, RangeCursor } from "../kv/mod.ts";
+export { targetOf } from "../replica/mod.ts";
 export type {
+  CatchUpState,
   Clock,
   Consistency,
   MembershipOutcome,
@@ -23,15 +26,14 @@ export type {
   WriteCheck,
   WriteOutcome,
 } from "../replica/mod.ts";
-export type { RangeCursor } from "../kv/mod.ts";
 export type { NodeConfig } from "./config.ts";
+export { type NodeHealth, unmonitored } from "./health.ts";
 export type { NodeMetrics } from "./metrics.ts";
 export { Node } from "./node.ts";
-export type { NodePorts } from "./ports.ts";
 export { defaultLimits, type NodeLimits, smallMemoryLimits } from "./options.ts";
-export type { GroupView, NodeService, OpenImage } from "./service.ts";
-export type { NodeStatus } from "./status.ts";
+export type { NodePorts } from "./ports.ts";
 export type { Blocker, GuardedChange, GuardedOutcome } from "./removals.ts";
+export type { GroupView, NodeService, OpenImage } from "./service.ts";
 export type { SpaceVoters } from "./space_reconciler.ts";
-export { type NodeHealth, unmonitored } from "./health.ts";
-export { targetOf } from "../replica/mod.ts";
+export type { NodeStatus } from "./status.ts";
+export type { PolicyFloor } from "./store_machine.ts";

@@ -5,11 +5,11 @@
 import type { Rules } from "../auth/rules.ts";
 import type { EventLog } from "../events/mod.ts";
 import { type Happened } from "../events/mod.ts";
+import type { CursorRange, LeaseIndex, RangeCursor, Records, Spaces, StateMachine } from "../kv/mod.ts";
 import { Durations } from "../lib/duration_histogram.ts";
-import type { CursorRange, RangeCursor, Records, Spaces, StateMachine } from "../kv/mod.ts";
 import type { GroupId, Membership, NodeId, RaftState, Server } from "../raft/mod.ts";
 import type { Steps } from "../lib/steps.ts";
-import type { Transport } from "../transport/mod.ts";
+import type { CatchUpState } from "../replica/mod.ts";
 import {
   addressBook,
   assertLimits,
@@ -25,18 +25,19 @@ import {
   type WriteOutcome,
   type WriteRequest,
 } from "../replica/mod.ts";
-import { groupZero, HostedGroups } from "./hosted_groups.ts";
+import type { Transport } from "../transport/mod.ts";
 import type { NodeConfig } from "./config.ts";
-import type { NodePorts } from "./ports.ts";
-import { Pulses } from "./node_heartbeats.ts";
-import type { GroupView, NodeService, OpenImage } from "./service.ts";
-import { type NodeMetrics, nodeMetrics } from "./metrics.ts";
-import { type GuardedChange, type GuardedOutcome, Removals } from "./removals.ts";
-import { SpaceReconciler, type SpaceVoters } from "./space_reconciler.ts";
-import { SpaceKeeper } from "./space_keeper.ts";
-import { type NodeStatus, nodeStatus } from "./status.ts";
-import type { StoreMachine } from "./store_machine.ts";
 import { type NodeHealth, unmonitored } from "./health.ts";
+import { groupZero, HostedGroups } from "./hosted_groups.ts";
+import { type NodeMetrics, nodeMetrics } from "./metrics.ts";
+import { Pulses } from "./node_heartbeats.ts";
+import type { NodePorts } from "./ports.ts";
+import { type GuardedChange, type GuardedOutcome, Removals } from "./removals.ts";
+import type { GroupView, NodeService, OpenImage } from "./service.ts";
+import { SpaceKeeper } from "./space_keeper.ts";
+import { SpaceReconciler, type SpaceVoters } from "./space_reconciler.ts";
+import { type NodeStatus, nodeStatus } from "./status.ts";
+import type { PolicyFloor, StoreMachine } from "./store_machine.ts";
 
 export class Node implements NodeService {
   readonly id: NodeId;
@@ -164,7 +165,7 @@ export class Node implements NodeService {
   }
 
   view(group: GroupId): GroupView {
-    const { raft, machine, ready } = this.groupOf(group);
+    const { raft, machine, ready, catchUp } = this.groupOf(group);
     const { role, term, leader, isRemoved } = raft.view;
     const { store } = machine;
     return {
@@ -174,7 +175,7 @@ export class Node implements NodeService {
       revision: store.revision,
       appliedIndex: store.appliedIndex,
       isApplying: store.isApplying,
-      ready: ready && this.health.outOfService === null,
+      ready: ready && catchUp.state === "current" && this.health.outOfService === null,
       removed: isRemoved,
       level: store.level,
       bytes: store.memory.data,
@@ -251,6 +252,24 @@ export class Node implements NodeService {
 
   rules(group: GroupId): Rules {
     return this.groupOf(group).machine.store.rules;
+  }
+
+  catchUpOf(group: GroupId): CatchUpState {
+    return this.groupOf(group).catchUp.state;
+  }
+
+  policyFloorOf(group: GroupId): PolicyFloor {
+    return this.groupOf(group).machine.policyFloor;
+  }
+
+  leasesOf(group: GroupId): LeaseIndex {
+    return this.groupOf(group).machine.store.leaseIndex;
+  }
+
+  isEstablishedLeader(group: GroupId): boolean {
+    const { raft, machine } = this.groupOf(group);
+    const { role, log, term } = raft.view;
+    return role.kind === "leader" && log.termAt(machine.appliedIndex) === term;
   }
 
   status(group: GroupId): NodeStatus {

@@ -1,11 +1,11 @@
 /** The interface of a running node for the service layer. Each callback runs exactly once, possibly synchronously. */
-import type { EventLog } from "../events/mod.ts";
-import type { GroupId, Index, NodeId, Role, Server, Term } from "../raft/mod.ts";
 import type { Steps } from "../lib/steps.ts";
 import type { Rules } from "../auth/rules.ts";
-import type { CursorRange, ImageSource, RangeCursor, Records, Spaces } from "../kv/mod.ts";
-import type { SnapshotMeta } from "../storage/snapshots.ts";
+import type { EventLog } from "../events/mod.ts";
+import type { CursorRange, ImageSource, LeaseIndex, RangeCursor, Records, Spaces } from "../kv/mod.ts";
+import type { GroupId, Index, NodeId, Role, Server, Term } from "../raft/mod.ts";
 import type {
+  CatchUpState,
   Consistency,
   MembershipOutcome,
   MembershipRequest,
@@ -14,11 +14,13 @@ import type {
   WriteOutcome,
   WriteRequest,
 } from "../replica/mod.ts";
+import type { SnapshotMeta } from "../storage/snapshots.ts";
+import type { NodeHealth } from "./health.ts";
 import type { NodeMetrics } from "./metrics.ts";
 import type { GuardedChange, GuardedOutcome } from "./removals.ts";
 import type { SpaceVoters } from "./space_reconciler.ts";
 import type { NodeStatus } from "./status.ts";
-import type { NodeHealth } from "./health.ts";
+import type { PolicyFloor } from "./store_machine.ts";
 
 export interface NodeService {
   readonly id: NodeId;
@@ -41,6 +43,12 @@ export interface NodeService {
   whereIs(group: GroupId): readonly NodeId[];
   /** The access policy, as applied on this node. Each change produces a new object. */
   rules(group: GroupId): Rules;
+  /** Whether the replica has caught up since this node started. The change to `current` is announced by {@link onChange}. */
+  catchUpOf(group: GroupId): CatchUpState;
+  policyFloorOf(group: GroupId): PolicyFloor;
+  leasesOf(group: GroupId): LeaseIndex;
+  /** Whether this node leads the group and has applied the entries of all earlier leaders. */
+  isEstablishedLeader(group: GroupId): boolean;
   /** Never blocks. */
   status(group: GroupId): NodeStatus;
   /** The node's counters and timings. Never blocks. */
@@ -118,7 +126,7 @@ export interface GroupView {
   readonly appliedIndex: Index;
   /** Whether an entry with a heavy command is partly applied. Reads see the previous state until it is complete. */
   readonly isApplying: boolean;
-  /** Whether a linearizable request could be served now: a leader is known and it has committed in its term, as far as this node knows. */
+  /** Whether a linearizable request could be served now: this node has caught up, and knows a leader that has committed in its term. */
   readonly ready: boolean;
   /** Whether this node knows that it has been removed from the cluster. */
   readonly removed: boolean;

@@ -19,7 +19,14 @@ import type {
   Propose,
   QueryResult,
 } from "../replica/mod.ts";
-import { payloadHeaderBytes, payloadProblem, resultsEnd, writePayloadHeader, compactionIn } from "../wire/mod.ts";
+import {
+  compactionIn,
+  payloadHeaderBytes,
+  payloadProblem,
+  payloadStamp,
+  resultsEnd,
+  writePayloadHeader,
+} from "../wire/mod.ts";
 import { Housekeeping } from "./housekeeping.ts";
 import { LeaseKeeper } from "./lease_keeper.ts";
 import type { NodeLimits } from "./options.ts";
@@ -36,6 +43,12 @@ export const storeFormat: PayloadFormat = {
 /** The smallest slice of a group that shares a turn with many others. Keys. */
 const sliceKeysMin = 128;
 
+/** The oldest access policy under which a replica may be served. Each change produces a new object. */
+export interface PolicyFloor {
+  /** The policy revision that authorized the latest write; null after a snapshot, which does not record it. */
+  readonly revision: number | null;
+}
+
 export class StoreMachine implements Machine {
   readonly format = storeFormat;
   readonly leases: LeaseKeeper;
@@ -47,6 +60,7 @@ export class StoreMachine implements Machine {
   readonly compactionListeners = new Set<(revision: number) => void>();
   /** Called after each entry has been applied completely. */
   onApplied: (entry: Entry) => void = () => undefined;
+  policyFloor: PolicyFloor = { revision: 0 };
   private readonly housekeeping: Housekeeping;
   private readonly onPage: (revision: number) => void;
   private announcedRevision = 0;
@@ -101,6 +115,8 @@ export class StoreMachine implements Machine {
       const revision = compactionIn(entry.payload);
       if (revision > 0) for (const listener of this.compactionListeners) listener(revision);
     }
+    const stamp = entry.kind === "commands" ? payloadStamp(entry.payload) : 0;
+    if (stamp !== 0 && stamp !== this.policyFloor.revision) this.policyFloor = { revision: stamp };
     const isComplete = this.store.applySlice(entry, results, this.sliceKeys);
     if (isComplete) this.onApplied(entry);
     return isComplete;
@@ -136,6 +152,10 @@ export class StoreMachine implements Machine {
 
   restore(index: Index): ImageSink {
     return this.store.restore(index);
+  }
+
+  onSnapshotInstalled(): void {
+    this.policyFloor = { revision: null };
   }
 
   get deadline(): Millis {

@@ -5,8 +5,6 @@
 import type { EventLog, Happened } from "../events/mod.ts";
 import type { Logger } from "../lib/logger.ts";
 import type { Random } from "../lib/random.ts";
-import type { Machine, MachineContext, PayloadFormat } from "./machine.ts";
-import type { SnapshotMeta, SnapshotStore } from "../storage/mod.ts";
 import {
   type AppendEntries,
   type DirectoryNumber,
@@ -21,18 +19,21 @@ import {
   type Restored,
   type SoftState,
 } from "../raft/mod.ts";
+import type { SnapshotMeta, SnapshotStore } from "../storage/mod.ts";
 import { membershipCodec } from "../wire/membership_codec.ts";
 import { Applier } from "./applier.ts";
+import { CatchUp } from "./catch_up.ts";
 import { GroupMetrics } from "./group_metrics.ts";
-import { type ReplicaLimits, quietHeartbeatMsOf } from "./limits.ts";
-import type { Refusal, TransferOutcome, WriteOutcome } from "./outcomes.ts";
+import { quietHeartbeatMsOf, type ReplicaLimits } from "./limits.ts";
+import type { Machine, MachineContext, PayloadFormat } from "./machine.ts";
 import type { MembershipOutcome } from "./membership.ts";
 import { MembershipChanges, type MembershipWish } from "./membership_changes.ts";
+import type { Refusal, TransferOutcome, WriteOutcome } from "./outcomes.ts";
 import type { ReadRequest } from "./read_queue.ts";
 import { Reads } from "./reads.ts";
 import { refuse, refuseAsNonLeader } from "./refusals.ts";
-import { Snapshotter } from "./snapshotter.ts";
 import type { Consistency, Propose, WriteRequest } from "./requests.ts";
+import { Snapshotter } from "./snapshotter.ts";
 import { Transfers } from "./transfers.ts";
 import { Writes } from "./writes.ts";
 
@@ -64,6 +65,7 @@ export class Group<M extends Machine = Machine> {
   readonly raft: Raft;
   readonly machine: M;
   readonly snapshotter: Snapshotter;
+  readonly catchUp: CatchUp;
   readonly metrics = new GroupMetrics();
   private readonly logger: Logger;
   private readonly events: EventLog;
@@ -106,6 +108,8 @@ export class Group<M extends Machine = Machine> {
     const raftOptions = { ...options.limits, ...options, restAfterMs, quietHeartbeatMs, codec: membershipCodec };
     this.raft = new Raft(raftOptions, restored, ports.log, random, now);
     if (snapshot !== null) this.raft.snapshotRestored(snapshot);
+    this.catchUp = new CatchUp(this.raft.view);
+    this.catchUp.onApplied(machine.appliedIndex);
     const { index: lastIndex, term: lastTerm } = this.raft.view.log.last;
     this.tell({ kind: "started", facts: { isNew: restored.boot === 1, lastIndex, lastTerm } });
     this.writes = new Writes(options.limits, this.raft, {
@@ -193,6 +197,7 @@ export class Group<M extends Machine = Machine> {
 
   /** Handles a message from a peer. */
   step(message: Message, now: Millis): void {
+    this.catchUp.onMessage(message);
     this.raft.step(message.kind === "AppendEntries" ? readable(message, this.machine.format) : message, now);
     const { unreadable } = this.raft.view;
     if (unreadable === null || unreadable.index === this.unreadableLogged) return;
@@ -259,6 +264,7 @@ export class Group<M extends Machine = Machine> {
   goOnApplying(): void {
     this.apply();
     this.reads.onApplied();
+    if (this.catchUp.onApplied(this.machine.appliedIndex)) this.onChange();
   }
 
   /** Continues the long reads. Call once per loop iteration. */
@@ -291,13 +297,15 @@ export class Group<M extends Machine = Machine> {
     for (const chunk of ready.chunks) {
       if (!this.snapshotter.keep(this.raft, chunk)) continue;
       this.applier.clear();
+      this.machine.onSnapshotInstalled?.();
       this.writes.onSkipped(this.machine.appliedIndex);
       this.changes.fail("leadershipLost");
     }
     for (const read of ready.reads) this.reads.onDecided(read);
     this.reads.onApplied();
     this.reads.refuseLeaderless();
-    if (ready.softState !== null || this.ready !== this.wasReady) {
+    const hasCaughtUp = this.catchUp.onApplied(this.machine.appliedIndex);
+    if (hasCaughtUp || ready.softState !== null || this.ready !== this.wasReady) {
       this.wasReady = this.ready;
       this.onChange();
     }

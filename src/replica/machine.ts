@@ -37,6 +37,8 @@ export interface MachineHooks {
   /** Called in every turn of the group, before commands are proposed. */
   tick?(now: Millis): void;
   onLeadershipChange?(isLeader: boolean, now: Millis): void;
+  /** Called after the leader's snapshot has replaced the state. */
+  onSnapshotInstalled?(): void;
   /** Called after entries were applied on a leader that has committed an entry of its term. */
   onAppliedAsLeader?(now: Millis): void;
   onTurnEnd?(): void;

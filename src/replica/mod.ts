@@ -14,6 +14,7 @@
  * | snapshots and log retention | `snapshotter.ts`, `snapshot_readers.ts`, `trail.ts` |
  * | monitoring | `status.ts`, `group_metrics.ts` |
  */
+export type { CatchUpState } from "./catch_up.ts";
 export type { Clock } from "./clock.ts";
 export type { ReplicaConfig } from "./config.ts";
 export { Group } from "./group.ts";

@@ -1,16 +1,16 @@
 /** Bounds the clients of a node by its file descriptors: closes idle connections, refuses new ones, and logs both. */
+import { ProaError } from "../lib/errors.ts";
+import type { Logger } from "../lib/logger.ts";
 import { InputBudget } from "../net/http/input_budget.ts";
 import { outputLimitsFor, receivingBytesMaxFor } from "../net/http/limits.ts";
 import { OutputBudget } from "../net/http/output_budget.ts";
 import type { ConnectionLimit, ServerRequest } from "../net/http/types.ts";
-import { ProaError } from "../lib/errors.ts";
-import type { Logger } from "../lib/logger.ts";
 import type { Clock, NodeService } from "../node/mod.ts";
+import { errorResponse } from "../protocols/rest/request/responses.ts";
 import type { Access } from "../service/access/access.ts";
+import { groupZero } from "../service/group.ts";
 import { peerHeader } from "../service/routing/leader_connections.ts";
 import { forwardTargetOf } from "../service/routing/peer_http.ts";
-import { groupZero } from "../service/group.ts";
-import { errorResponse } from "../protocols/rest/request/responses.ts";
 
 /** The minimum interval between warnings, so that clients cannot flood the log. Milliseconds. */
 const quietMs = 60_000;
@@ -93,10 +93,11 @@ export function newConnectionLimit(options: ConnectionLimitOptions): ConnectionL
 }
 
 /** With authentication enabled, a peer must show a token that only nodes issue. Without it, the header is trusted. */
-function isPeer({ headers, client }: ServerRequest, access: Access): boolean {
+function isPeer(request: ServerRequest, access: Access): boolean {
+  const { headers } = request;
   if (!headers.has(peerHeader) && forwardTargetOf(headers) === undefined) return false;
   if (!access.rules.enabled) return true;
   const token = (headers.get(peerHeader) ?? headers.get("authorization") ?? "").replace(/^Bearer /, "");
-  const { identity } = access.callerOfProof(token, client.address);
+  const { identity } = access.callerOfProof(token, access.callerOf(request));
   return identity.kind === "node" || (identity.kind === "user" && identity.isForwarded === true);
 }

@@ -5,7 +5,7 @@ import { rootRole, type Rules } from "../auth/rules.ts";
 import type { Logger } from "../lib/logger.ts";
 import { auditChange } from "../service/access/audit.ts";
 import { Caller } from "../service/access/caller.ts";
-import { changeRules, newestRules } from "../service/access/users.ts";
+import { changeRules, readPolicy } from "../service/access/users.ts";
 import type { RulesChange } from "../wire/mod.ts";
 import type { BackgroundTask } from "./background_task.ts";
 import { readStateFile } from "./state_files.ts";
@@ -25,7 +25,7 @@ export function rootResetTask(data: string, logger: Logger): BackgroundTask {
       if (request === null) return false;
       const secret = new Uint8Array(Buffer.from(request, "base64"));
       await changeRules(call, [
-        ...rootUserChanges(await newestRules(call)),
+        ...rootUserChanges(await readPolicy(call)),
         { kind: "setPassword", name: rootRole, secret },
       ]);
       if (readStateFile(path) === request) rmSync(path, { force: true });

@@ -12,23 +12,21 @@ import { type Page, wantsPage } from "../protocols/rest/page.ts";
 import { type Route, timeoutOf } from "../protocols/rest/request/exchange.ts";
 import { errorResponse } from "../protocols/rest/request/responses.ts";
 import { parseTarget } from "../protocols/rest/request/target.ts";
-import { answer, routeOf, routes } from "../protocols/rest/routes.ts";
+import { answer, awaitCaughtUp, routeOf, routes } from "../protocols/rest/routes.ts";
 import { answerInSpace, pathInSpaces, spaceTargetOf } from "../protocols/rest/spaces/in_space.ts";
 import { newRpcCounters, type RpcCounters, RpcService } from "../protocols/rpc/rpc.ts";
 import type { Machine } from "../runtime/machine.ts";
 import type { Runtime } from "../runtime/runtime.ts";
-import { Access, ownCaller } from "../service/access/access.ts";
+import { Access } from "../service/access/access.ts";
 import { auditLeaders } from "../service/access/audit.ts";
 import { Admission } from "../service/access/origin_check.ts";
 import { checkClient, type ServiceTls, tlsHeader } from "../service/access/tls.ts";
+import { BackupScheduler } from "../service/backup/scheduler.ts";
 import { deny } from "../service/call.ts";
 import { EventStreams } from "../service/cluster/event_streams.ts";
 import { agreeOnLevel } from "../service/cluster/level.ts";
-import { BackupScheduler } from "../service/backup/scheduler.ts";
 import { NodeSurveys } from "../service/cluster/node_survey.ts";
 import { SnapshotStreams } from "../service/cluster/snapshot_streams.ts";
-import { containedClock } from "./node_boundary.ts";
-import { newConnectionLimit } from "./connection_limit.ts";
 import type { ServiceContext } from "../service/context.ts";
 import { groupZero } from "../service/group.ts";
 import type { ServiceLimits } from "../service/limits.ts";
@@ -42,6 +40,8 @@ import { type NamedSpace, ServedSpaces } from "../service/spaces/served_spaces.t
 import type { StartFacts } from "../service/start_facts.ts";
 import { Watches } from "../service/watch/watches.ts";
 import { defaultSpace } from "../wire/mod.ts";
+import { newConnectionLimit } from "./connection_limit.ts";
+import { containedClock } from "./node_boundary.ts";
 
 export interface ServiceOptions {
   readonly node: NodeService;
@@ -94,7 +94,13 @@ export async function createService(options: ServiceOptions): Promise<Service> {
   const links = breakable?.links ?? null;
   const security = tls?.security ?? plainHttp;
   const { audit = null } = options;
-  const access = new Access({ node, clock, audit });
+  const access = new Access({
+    node,
+    clock,
+    limits,
+    audit,
+    needsCertificateWithoutUsers: tls?.clientProblem !== undefined,
+  });
   const router = new Router({ node, clock, limits, links, security, access });
   const pipeline: Pipeline = new Pipeline({
     node,
@@ -102,7 +108,7 @@ export async function createService(options: ServiceOptions): Promise<Service> {
     limits,
     access,
     router,
-    raiseLevel: ({ level, deadline }) => agreeOnLevel({ context, caller: ownCaller, deadline }, level),
+    raiseLevel: (call, level) => agreeOnLevel({ ...call, context }, level),
   });
   const newWatches = ({ name: space, id: group }: NamedSpace): Watches =>
     new Watches({ node, clock, limits, access, space, group });
@@ -187,6 +193,7 @@ export async function createService(options: ServiceOptions): Promise<Service> {
     context,
     async stop() {
       stopTelling();
+      access.freshness.stop();
       router.stop();
       watches.stop();
       spaces.stop();
@@ -248,10 +255,12 @@ async function answerOrError(
     const route = routeOf(routes, target.path, inSpace);
     asked.route = route === undefined ? null : inSpace === null ? route.path : pathInSpaces(route);
     const caller = context.access.callerOf(request);
-    await context.access.identify(caller);
     const label = `${request.method} ${asked.route ?? "other"}`;
     const forwardedTo = forwardTargetOf(request.headers);
     const exchange = { context, routes, request, target, upgrade, deadline, caller, label, forwardedTo };
+    const refusal = route === undefined ? null : await awaitCaughtUp(exchange, route, inSpace?.name ?? defaultSpace);
+    if (refusal !== null) return refusal;
+    await context.access.identify(caller);
     if (inSpace === null || route === undefined) return await answer(exchange, route);
     const asking = { ...exchange, target: { path: inSpace.path, query: target.query } };
     return await answerInSpace(asking, { name: inSpace.name, route }, answer);

@@ -4,12 +4,16 @@ import { ByteWriter } from "../lib/byte_writer.ts";
 import type { ProaError } from "../lib/errors.ts";
 import type { Consistency } from "../node/mod.ts";
 import type { Index } from "../raft/mod.ts";
-import { defaultSpace, readRangeAnswer, type RequestId, writeRange } from "../wire/mod.ts";
+import { defaultSpace, readRangeAnswer, type RequestId } from "../wire/mod.ts";
+import { ownCaller } from "./access/access.ts";
 import { auditRefusal } from "./access/audit.ts";
 import type { Caller } from "./access/caller.ts";
+import { emptyQuery } from "./access/freshness.ts";
 import type { Need } from "./access/need.ts";
 import type { ServiceContext } from "./context.ts";
+import { waitError } from "./errors.ts";
 import { groupZero } from "./group.ts";
+import { nodeTimeoutMs } from "./limits.ts";
 import type { ServiceRequest } from "./request.ts";
 import type { ForwardTarget } from "./routing/peer_http.ts";
 
@@ -20,14 +24,19 @@ export interface Call {
   readonly deadline: number;
   /** Names the call in the audit log if it is denied, for example `PUT /v1/kv/{key}`. */
   readonly label?: string | undefined;
+  /** Why the caller may not make this call under the applied policy. {@link catchUp} asks again after each wait. */
+  readonly check?: Check | undefined;
   /** Makes the write of this call safe to retry. */
   readonly idempotency?: { readonly id: RequestId; readonly fingerprint: Uint8Array | null } | undefined;
   /** Set if another node forwarded the call: the role in which it addressed this node. */
   readonly forwardedTo?: ForwardTarget | undefined;
 }
 
+/** Returns the denial for a caller, or null. */
+export type Check = (caller: Caller) => ProaError | null;
+
 /** Encoded commands or queries. */
-export type Batch = Pick<ServiceRequest, "kind" | "consistency" | "count" | "body" | "fingerprint">;
+export type Batch = Pick<ServiceRequest, "kind" | "consistency" | "count" | "body" | "fingerprint" | "isLocal">;
 
 /** Decodes a response. It must copy the bytes that it keeps. */
 export type Decode<T> = (response: ByteReader, appliedIndex: Index) => T;
@@ -66,15 +75,49 @@ export function query<T>(
   return submit(call, { kind: "read", consistency, count: 1, body: writer.peek() }, decode);
 }
 
-/** The revision of the store after every write acknowledged so far. A node that hosts the space has then applied it. */
-export function newestRevision(call: Call): Promise<number> {
-  const empty = { start: Uint8Array.of(0), end: Uint8Array.of(0), limit: 1, keysOnly: true }; // needs no permission
-  return query(
-    call,
-    "linearizable",
-    (writer) => writeRange(writer, empty),
-    (response) => readRangeAnswer(response).revision,
-  );
+/** The revision of the store after every write acknowledged so far, or with `stale` on this node. */
+export function newestRevision(call: Call, consistency: Consistency = "linearizable"): Promise<number> {
+  const batch = { kind: "read", consistency, count: 1, body: emptyQuery } as const;
+  return submit(call, batch, (response) => readRangeAnswer(response).revision);
+}
+
+/**
+ * Resolves once this node has applied every acknowledged change of `default`, and the caller is still authorized under
+ * the policy that came with those changes. Call it before reading users, members, spaces or records from this node.
+ */
+export async function catchUp(call: Call): Promise<void> {
+  await awaitApplied(inCluster(call));
+  await authorizeAgain(call);
+}
+
+/** Waits until this node has applied every acknowledged change of the space. Reads nothing and authorizes nothing. */
+export function awaitApplied(call: Call): Promise<void> {
+  const batch = { kind: "read", consistency: "linearizable", count: 1, body: emptyQuery, isLocal: true } as const;
+  return submit({ ...call, caller: ownCaller }, batch, () => undefined);
+}
+
+/** Like {@link catchUp}, but continues under the applied policy if `default` has no leader. */
+export async function confirmPolicy(call: Call): Promise<void> {
+  const { node, group, clock, access } = call.context;
+  const { freshness } = access;
+  const now = clock.now();
+  const timeoutMs = remainingMs(call);
+  // The leader of `default` has applied every change that it acknowledged. If it was deposed, it can commit nothing there.
+  const isAuthority = (): boolean => group === groupZero && node.isEstablishedLeader(group);
+  const isReady = (): boolean => isAuthority() || freshness.isConfirmedSince(now) || freshness.isCutOff;
+  const outcome = await freshness.wait(isReady, now + nodeTimeoutMs(timeoutMs));
+  if (outcome !== "ready") throw waitError("other", outcome, { node, group: groupZero }, timeoutMs);
+  await authorizeAgain(call);
+}
+
+/** Repeats the authorization of a call that has waited, because the policy may have changed meanwhile. */
+export async function authorizeAgain(call: Call): Promise<void> {
+  if (call.check !== undefined) await ensureAllowed(call, call.check);
+}
+
+/** The same call with the requirement `need`, which it checks again after each wait. */
+export function requiring<C extends Call>(call: C, need: Need): C {
+  return { ...call, check: (caller: Caller) => call.context.access.problemWithNeed(caller, need) };
 }
 
 /** Rejects with UNAUTHORIZED or FORBIDDEN, and audits the denial, unless the caller has what `need` asks for. */
@@ -83,10 +126,7 @@ export function authorize(call: Omit<Call, "deadline">, need: Need): Promise<voi
 }
 
 /** Rejects with the denial that `check` returns under the latest access policy, and audits it. */
-export function ensureAllowed(
-  call: Omit<Call, "deadline">,
-  check: (caller: Caller) => ProaError | null,
-): Promise<void> {
+export function ensureAllowed(call: Omit<Call, "deadline">, check: Check): Promise<void> {
   return new Promise((resolve, reject) => {
     call.context.access.decide(call.caller, check, (denial) => {
       if (denial === null) resolve();
@@ -111,7 +151,7 @@ export function streamGuard(call: Call, need: Need): () => ProaError | null {
 
 function send<T>(
   call: Call,
-  { kind, consistency, count, body, fingerprint }: Batch,
+  { kind, consistency, count, body, fingerprint, isLocal = false }: Batch,
   isFromLeader: boolean,
   decode: Decode<T>,
 ): Promise<T> {
@@ -130,6 +170,7 @@ function send<T>(
     caller,
     label,
     isFromLeader,
+    isLocal,
   };
   return new Promise((resolve, reject) => {
     context.pipeline.submit(request, (outcome) => {

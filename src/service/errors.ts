@@ -2,17 +2,21 @@
 import { ProaError } from "../lib/errors.ts";
 import type { NodeService, Refusal, RefusalReason, TransferOutcome } from "../node/mod.ts";
 import type { NodeId } from "../raft/mod.ts";
+import type { WaitOutcome } from "./access/freshness.ts";
+import { OutOfServiceError } from "./alarms.ts";
+import { groupZero, type ServedGroup } from "./group.ts";
 
 /** What error messages need to know about a node. */
 export type NodeAddresses = Pick<NodeService, "id" | "servers">;
 
-export type RequestKind = "write" | "read" | "transfer" | "members";
+export type RequestKind = "write" | "read" | "transfer" | "members" | "other";
 
 const verbs: Record<RequestKind, string> = {
   write: "write",
   read: "read",
   transfer: "transfer leadership",
   members: "change the members",
+  other: "serve the request",
 };
 
 const tryAgain = "nothing was changed: try again";
@@ -73,6 +77,31 @@ export function heldError(kind: RequestKind, held: HeldReason, timeoutMs: number
     return new ProaError("TRANSFERRING", `${action}: leadership was being transferred for ${timeoutMs} ms`, { hint });
   }
   return new ProaError("NO_LEADER", `${action}: no leader was found within ${timeoutMs} ms`, { hint });
+}
+
+/** The error for a request that this node held for `timeoutMs` and cannot serve, because it has not caught up. */
+export function behindError(kind: RequestKind, { node, group }: ServedGroup, timeoutMs: number): ProaError {
+  if (node.health.outOfService !== null) return new OutOfServiceError(node.health.outOfService);
+  if (node.view(groupZero).removed) return refusalError(kind, { reason: "removed", leader: null }, node);
+  const isSpaceBehind =
+    node.catchUpOf(groupZero) === "current" && node.hosts(group) && node.catchUpOf(group) !== "current";
+  const lagging = isSpaceBehind ? group : groupZero;
+  const { leader, applied_index: applied, commit_index: committed } = node.status(lagging);
+  if (leader === null && applied >= committed && (isSpaceBehind || group === groupZero)) {
+    const noLeader = { kind: "refused", reason: "noLeader" } as const;
+    return timeoutMs === 0 ? refusalError(kind, { ...noLeader, leader }, node) : heldError(kind, noLeader, timeoutMs);
+  }
+  const reason = `node ${node.id} is still catching up with the cluster, and has applied ${applied} log entries`;
+  return new ProaError("NO_LEADER", `Cannot ${verbs[kind]}: ${reason}`, {
+    hint: "try another node, or wait for this one: proa wait ready",
+  });
+}
+
+/** The error for a request whose wait for this node to catch up has ended without success. */
+export function waitError(kind: RequestKind, outcome: WaitOutcome, at: ServedGroup, timeoutMs: number): ProaError {
+  return outcome === "overloaded" || outcome === "stopping"
+    ? refusalError(kind, { reason: outcome, leader: null }, at.node)
+    : behindError(kind, at, timeoutMs);
 }
 
 /** Why the outcome of a write is unknown. */

@@ -5,7 +5,7 @@ import { defaultSpace } from "../wire/mod.ts";
 import { auditChange } from "./access/audit.ts";
 import type { AuditEvent } from "./access/audit_events.ts";
 import type { Need } from "./access/need.ts";
-import { authorize, type Call, deny, ensureAllowed } from "./call.ts";
+import { type Call, type Check, confirmPolicy, deny, ensureAllowed } from "./call.ts";
 import { refusalError } from "./errors.ts";
 
 export interface OperationDefinition<Input, Output> {
@@ -30,13 +30,14 @@ export function operation<Input = void, Output = void>(
   definition: OperationDefinition<Input, Output>,
 ): Operation<Input, Output> {
   const { need, audit } = definition;
-  return async (call, input) => {
-    if (typeof need === "string") await authorize(call, need);
-    else
-      await ensureAllowed(call, (caller) => {
-        const { access } = call.context;
-        return access.problemWithNeed(caller, "user") ?? access.problemWithNeed(caller, need(input, call));
-      });
+  return async (unchecked, input) => {
+    const { access } = unchecked.context;
+    const check: Check =
+      typeof need === "string"
+        ? (caller) => access.problemWithNeed(caller, need)
+        : (caller) => access.problemWithNeed(caller, "user") ?? access.problemWithNeed(caller, need(input, unchecked));
+    const call = { ...unchecked, check };
+    await ensureAllowed(call, check);
     const event = audit?.(input) ?? null;
     const run = (): Promise<Output> => route(definition, call, input);
     return event === null ? run() : audited(call, event, run);
@@ -58,6 +59,7 @@ async function route<Input, Output>(
   if (forward === undefined) return run(call, input);
   const { context, caller, deadline, forwardedTo } = call;
   const { node, router, group } = context;
+  await confirmPolicy(call); // such an operation may act on the leader without a log entry that could be rejected
   try {
     if (node.hosts(group)) return await run(call, input);
   } catch (error) {

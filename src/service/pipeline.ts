@@ -11,6 +11,7 @@ import type { Clock, NodeService } from "../node/mod.ts";
 import { hasRequestId, levelOf } from "../wire/mod.ts";
 import type { Access } from "./access/access.ts";
 import { auditRefusal, auditRequest } from "./access/audit.ts";
+import type { Caller } from "./access/caller.ts";
 import { stranger } from "./access/caller.ts";
 import { redactLeaseDenials } from "./access/lease_denials.ts";
 import { reusedError } from "./errors.ts";
@@ -29,7 +30,15 @@ export interface PipelineOptions {
   readonly access: Access;
   readonly router: Router;
   /** Raises the feature level of the cluster. Rejects with UPGRADE_NEEDED if a member does not support the level. */
-  readonly raiseLevel: (wanted: { readonly level: number; readonly deadline: number }) => Promise<void>;
+  readonly raiseLevel: (call: LevelCall, level: number) => Promise<void>;
+}
+
+/** The request that needs a feature level. `check` authorizes it again after each wait. */
+interface LevelCall {
+  readonly caller: Caller;
+  readonly label: string | undefined;
+  readonly deadline: number;
+  readonly check: () => ProaError | null;
 }
 
 interface Attempt {
@@ -127,7 +136,7 @@ export class Pipeline {
       if (this.ownerLevelTriedAt === -Infinity) this.awaitingOwnerLevel = [];
       this.ownerLevelTriedAt = now;
       const deadline = now + Math.min(ownerLevelTimeoutMs, (attempt.deadline - now) / 2);
-      raiseLevel({ level: levelOf.origins, deadline })
+      raiseLevel(this.callOf(attempt.request, deadline), levelOf.origins)
         .finally(() => {
           const waiting = this.awaitingOwnerLevel ?? [];
           this.awaitingOwnerLevel = null;
@@ -141,6 +150,10 @@ export class Pipeline {
     return this.awaitingOwnerLevel !== null;
   }
 
+  private callOf(request: ServiceRequest, deadline: number): LevelCall {
+    return { caller: request.caller ?? stranger, label: request.label, deadline, check: () => this.denialOf(request) };
+  }
+
   private rightsOf(request: ServiceRequest): Rights {
     const rights = this.options.access.rightsOf(request.caller ?? stranger, this.spaceOf(request));
     return rights instanceof Rights ? rights : Rights.none;
@@ -148,8 +161,9 @@ export class Pipeline {
 
   private denialOf(request: ServiceRequest): ProaError | null {
     const { access } = this.options;
-    if (!access.rules.enabled) return null;
-    return access.problemWith(request.caller ?? stranger, request.kind, request.body, this.spaceOf(request));
+    const { caller = stranger } = request;
+    if (!access.rules.enabled) return access.problemWithoutUsers(caller);
+    return access.problemWith(caller, request.kind, request.body, this.spaceOf(request));
   }
 
   /** This node may lag, so it catches up before it denies. A stale read waits only if its credentials are in doubt. */
@@ -178,12 +192,14 @@ export class Pipeline {
       () => this.denialOf(request),
       (denial) => {
         if (denial !== null) return this.fail(attempt, denial);
-        raiseLevel({ level, deadline })
+        raiseLevel(this.callOf(request, deadline), level)
           .then(
             () => this.authorizeAndRoute(attempt),
             (error: unknown) => {
               if (!(error instanceof ProaError)) throw error;
-              this.fail(attempt, error);
+              if (error.exit === 8)
+                attempt.done(failed(error)); // a denial is audited already
+              else this.fail(attempt, error);
             },
           )
           .catch(report);

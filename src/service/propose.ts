@@ -1,38 +1,107 @@
-/** The last step of a write on a node that hosts its space: the quota check, then the proposal. */
+/** The last step of a write on a node that hosts its space: the checks that need the leader's state, then the proposal. */
+import type { Rules } from "../auth/rules.ts";
 import { ByteWriter } from "../lib/byte_writer.ts";
 import { invalidRequest, ProaError } from "../lib/errors.ts";
-import type { NodeService, WriteOutcome } from "../node/mod.ts";
-import { checkEntrySize, payloadHeaderBytesMax, payloadProblem, writePayloadHeader } from "../wire/mod.ts";
+import type { Clock, NodeService, WriteOutcome } from "../node/mod.ts";
+import {
+  areOfSingleKeys,
+  checkEntrySize,
+  CommandCursor,
+  decodeOnce,
+  decodeRules,
+  payloadHeaderBytesMax,
+  payloadProblem,
+  type Right,
+  type RulesChange,
+  writePayloadHeader,
+} from "../wire/mod.ts";
 import type { Access } from "./access/access.ts";
-import { stranger } from "./access/caller.ts";
-import { groupZero, spaceOf } from "./group.ts";
+import { policyLeaseMs } from "./access/freshness.ts";
+import { type GuardedWrite, LeaseGuard } from "./access/lease_guard.ts";
+import { capacityError } from "./alarms.ts";
+import { groupZero } from "./group.ts";
 import type { ServiceRequest } from "./request.ts";
 import { quotaCheck } from "./spaces/quota.ts";
-import { capacityError } from "./alarms.ts";
 
-/** Returns the error that prevents the proposal; otherwise returns null, and the node calls `done`. */
-export function propose(
-  { node, access }: { readonly node: NodeService; readonly access: Access },
-  { group, body, count, inFrame, isFromLeader, caller = stranger }: ServiceRequest,
-  done: (outcome: WriteOutcome) => void,
-): ProaError | null {
-  const alarm = node.health.blocking(group, body);
-  if (alarm !== null) return capacityError(alarm);
-  const check = quotaCheck({ node, group }, body);
-  const { rules } = access;
-  let commands = body;
-  try {
-    if (rules.enabled) commands = access.asUser(caller, body, spaceOf({ node, group }));
-    checkEntrySize(commands.length);
-    // The validator has run the followers' check on the commands of clients, but not on those built here.
-    if (isFromLeader === true || commands !== body) checkAsFollower(commands);
-  } catch (error) {
-    if (error instanceof ProaError) return error;
-    throw error;
+export interface ProposerOptions {
+  readonly node: NodeService;
+  readonly clock: Clock;
+  readonly access: Access;
+}
+
+/** The lease on the policy, and a margin for clocks that run at different rates. Milliseconds. */
+const revocationDelayMs = 1.1 * policyLeaseMs;
+
+export class Proposer {
+  private readonly leases: LeaseGuard;
+
+  constructor(private readonly options: ProposerOptions) {
+    this.leases = new LeaseGuard(options.node, options.access);
   }
-  const stamp = group === groupZero ? rules.stamp : 0; // only the store of `default` knows the access policy
-  node.write(group, { commands, count, owned: inFrame === true && commands === body, stamp, check }, done);
-  return null;
+
+  /**
+   * Returns the error that prevents the proposal, or `later` if the request must wait for earlier writes. Otherwise
+   * returns null, and the node calls `done`.
+   */
+  propose(request: ServiceRequest, done: (outcome: WriteOutcome) => void): ProaError | "later" | null {
+    const { group, body, count, inFrame, isFromLeader } = request;
+    const { node, access } = this.options;
+    const alarm = node.health.blocking(group, body);
+    if (alarm !== null) return capacityError(alarm);
+    const check = quotaCheck({ node, group }, body);
+    const { rules } = access;
+    let guarded: GuardedWrite | "later" | null = null;
+    try {
+      // The validator has run the followers' check on the commands of clients, but not on those of the leader.
+      if (isFromLeader === true) checkAsFollower(body);
+      if (rules.enabled) guarded = this.leases.check(request);
+      if (guarded === "later") return guarded;
+      const commands = guarded?.commands ?? body;
+      checkEntrySize(commands.length);
+      if (commands !== body) checkAsFollower(commands);
+    } catch (error) {
+      if (error instanceof ProaError) return error;
+      throw error;
+    }
+    const commands = guarded?.commands ?? body;
+    const revokes = group === groupZero && !areOfSingleKeys(body) && mayRevoke(body, rules);
+    const end = guarded?.begin();
+    node.write(
+      group,
+      { commands, count, owned: inFrame === true && commands === body, stamp: rules.stamp, check },
+      (outcome) => {
+        end?.();
+        if (revokes) this.acknowledgeRevocation(outcome, done);
+        else done(outcome);
+      },
+    );
+    return null;
+  }
+
+  /** A revocation is acknowledged only when no node can still serve another space under the policy before it. */
+  private acknowledgeRevocation(outcome: WriteOutcome, done: (outcome: WriteOutcome) => void): void {
+    const { node, clock, access } = this.options;
+    if (outcome.kind !== "applied" || !access.rules.enabled || node.spaces.list.length === 0) return done(outcome);
+    const copy = { ...outcome, results: new Uint8Array(outcome.results) };
+    clock.at(clock.now() + revocationDelayMs, () => done(copy));
+  }
+}
+
+function mayRevoke(commands: Uint8Array, before: Rules): boolean {
+  for (const cursor = new CommandCursor(commands); cursor.next();) {
+    if (cursor.kind === "once" && mayRevoke(decodeOnce(cursor.body()).commands, before)) return true;
+    if (cursor.kind === "rules" && decodeRules(cursor.body()).some((change) => !onlyGrants(change, before)))
+      return true;
+  }
+  return false;
+}
+
+function onlyGrants(change: RulesChange, before: Rules): boolean {
+  if (change.kind !== "allow") return ["addUser", "addRole", "giveRole"].includes(change.kind);
+  // A grant replaces the role's permission on the same keys.
+  const { access, start } = change.right;
+  const isReplaced = (right: Right): boolean => right.access !== access && Buffer.compare(right.start, start) === 0;
+  return access === "readwrite" || before.roles.get(change.name)?.some(isReplaced) !== true;
 }
 
 function checkAsFollower(commands: Uint8Array): void {

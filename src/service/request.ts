@@ -19,6 +19,8 @@ export interface ServiceRequest extends Omit<RpcRequest, "requestId" | "kind" | 
   readonly isRaw?: boolean;
   /** Set for commands that only a leader may create, such as compactions. Clients cannot set it. */
   readonly isFromLeader?: boolean;
+  /** Set for a read that must run on this node, because its purpose is to bring this node up to date. */
+  readonly isLocal?: boolean;
   /** Whether to wait until the deadline while the leader is overloaded. The default is to fail at once. */
   readonly waitsIfOverloaded?: boolean;
   /** Set by the etcd API, which has its own limits on the size of values and transactions. */

@@ -1,17 +1,17 @@
 /** The OpenAPI document is what the routes do: each route is in it, each thing in it is seen in real answers, and nothing else is. */
 import { expect, test } from "bun:test";
-import { operationDocs } from "../../src/protocols/rest/openapi/operations.ts";
+import { eventJson } from "../../src/events/mod.ts";
 import { demoRoute } from "../../src/protocols/rest/cluster/demo_routes.ts";
 import { faultRoute } from "../../src/protocols/rest/cluster/fault_routes.ts";
+import { operationDocs } from "../../src/protocols/rest/openapi/operations.ts";
 import { routes } from "../../src/protocols/rest/routes.ts";
-import { eventJson } from "../../src/events/mod.ts";
 import { samples } from "../events/samples.ts";
 import { isObject, type Schema } from "../helpers/json_schema.ts";
 import { DescribedApi } from "./described_api.ts";
 import { askJoin, askJoinWithoutLeader, joinBody } from "./join_requests.ts";
 import { askDuringAlarm, askMaintenance } from "./maintenance_requests.ts";
-import { errorOf, until, withCluster } from "./service_cluster.ts";
 import type { ClusterNode, ServiceCluster } from "./service_cluster.ts";
+import { errorOf, until, withCluster } from "./service_cluster.ts";
 
 const json = (value: unknown): { readonly body: string } => ({ body: JSON.stringify(value) });
 const quick = { headers: { "x-proa-timeout-ms": "60" } };
@@ -391,13 +391,26 @@ async function askThree(api: DescribedApi, cluster: ServiceCluster): Promise<voi
   const undo = [leader.id, third.id].map((id) => cluster.redirect(id, "127.0.0.1:1")); // of which one does not lead
   await settled(() => api.ask(follower.url, "POST /v1/level", json({ level: 1 })), 409);
   for (const bring of undo) bring();
-  await cluster.join(4);
+  await askWhileBehind(api, await cluster.join(4));
+  cluster.isolate(4);
   await settled(() => api.ask(follower.url, "POST /v1/members", json({ add: cluster.serverOf(4), plan: false })), 200);
+  while (!(await (await api.ask(follower.url, "GET /v1/nodes")).text()).includes("catching_up"));
+  cluster.network.heal();
   await settled(() => api.ask(follower.url, "POST /v1/members", json({ promote: 4, plan: false })), 200);
   await settled(() => api.ask(follower.url, "POST /v1/members", json({ remove: third.id, plan: false })), 200);
   await until(() => third.node.view(0).removed);
   await api.ask(third.url, "GET /readyz");
   await api.ask(third.url, "GET /v1/members");
+}
+
+/** A node that the cluster has not added yet serves only probes and its own progress. */
+async function askWhileBehind(api: DescribedApi, { url }: ClusterNode): Promise<void> {
+  const calls = api.operations.filter(
+    (call) => !call.includes("/v1/spaces/{space}/") && !/\/(rpc|livez|api\/status)$/.test(call),
+  );
+  const answers = await Promise.all(calls.map((call) => api.ask(url, call.replace(/\{\w+\}/, "7"), quick)));
+  expect(calls.filter((_, at) => answers[at]?.status !== 503)).toEqual([]);
+  expect(await (await api.ask(url, "GET /api/status")).json()).toMatchObject({ catching_up: true });
 }
 
 const writes: readonly (readonly [call: string, init: Omit<RequestInit, "method">])[] = [

@@ -2,9 +2,9 @@
 import { expect, test } from "bun:test";
 import { Client } from "../../src/client/client.ts";
 import { RpcConnection, type RpcOutcome } from "../../src/client/rpc/connection.ts";
+import { ByteWriter } from "../../src/lib/byte_writer.ts";
 import { systemClock } from "../../src/runtime/system_clock.ts";
 import { writeRules } from "../../src/wire/mod.ts";
-import { ByteWriter } from "../../src/lib/byte_writer.ts";
 import { type ClusterNode, type ServiceCluster, until, withCluster } from "./service_cluster.ts";
 import { basic, enableUsers, errorIn, send } from "./users.ts";
 
@@ -220,8 +220,8 @@ test("what users may do is said for each space", async () => {
     using root = clientOf(cluster.one, "a", "root");
     using writer = clientOf(cluster.one, "a", "writer");
     const lease = await root.lease.grant({ ttlMs: 60_000 });
-    await root.put("other", "1", { lease: lease.id });
     await writer.put("mine/y", "1", { lease: lease.id });
+    await root.put("other", "1", { lease: lease.id });
     expect(await failureOf(writer.lease.revoke(lease.id))).toMatchObject({ code: "FORBIDDEN" });
     await root.delete("other");
     expect(await writer.lease.revoke(lease.id)).toMatchObject({ deleted: 1 });

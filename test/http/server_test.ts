@@ -1,10 +1,10 @@
 /** The runtime's HTTP server below the routes: ports, broken HTTP, slow and stopped clients. */
-import { ServerResponse } from "../../src/net/http/response.ts";
 import { expect, test } from "bun:test";
 import { createServer } from "node:net";
 import { assert } from "../../src/lib/assert.ts";
 import { ProaError } from "../../src/lib/errors.ts";
 import { seededRandom } from "../../src/lib/random.ts";
+import { ServerResponse } from "../../src/net/http/response.ts";
 import type { HttpServer, ServeOptions } from "../../src/net/http/types.ts";
 import { sendRaw } from "../api/raw_client.ts";
 import { serve, until, withCluster } from "../api/service_cluster.ts";
@@ -185,6 +185,7 @@ test("a body that is only declared takes no room from other bodies", () =>
 test("clients that disconnect in the middle of a request harm no other", () =>
   withCluster(3, async (cluster) => {
     const { one } = cluster;
+    await until(() => one.node.view(0).ready);
     cluster.isolate(one.id); // what it is asked is held
     const gone = new AbortController();
     const held = fetch(`${one.url}/v1/kv/k`, { method: "PUT", body: "v", signal: gone.signal }).catch(() => "aborted");

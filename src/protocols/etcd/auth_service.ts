@@ -8,11 +8,12 @@ import {
   digestOfPassword,
   disableUsers,
   enableUsers,
-  newestRules,
+  readPolicy,
   readRole,
   readUser,
   signIn,
 } from "../../service/access/users.ts";
+import { awaitApplied } from "../../service/call.ts";
 import type { KeyRange, Right, RulesChange } from "../../wire/mod.ts";
 import { tryToCatchUp } from "./catch_up.ts";
 import { clusterCallOf, type EtcdContext, headerOf } from "./context.ts";
@@ -77,7 +78,7 @@ function rootCall<Q extends Fields, S extends Fields>(
 function enforcement(): readonly Rpc[] {
   return [
     rootCall(["AuthEnable", "enable"], Nothing, OnlyHeader, async (_, { context }) => {
-      const { users, enabled } = await newestRules(clusterCallOf(context));
+      const { users, enabled } = await readPolicy(clusterCallOf(context));
       if (enabled) return { header: headerOf(context) };
       const root = users.get(rootName);
       if (root === undefined) throw etcdError("rootUserNotExist");
@@ -86,17 +87,19 @@ function enforcement(): readonly Rpc[] {
       return { header: headerOf(context) };
     }),
     rootCall(["AuthDisable", "disable"], Nothing, OnlyHeader, async (_, { context }) => {
-      if ((await newestRules(clusterCallOf(context))).enabled)
+      if ((await readPolicy(clusterCallOf(context))).enabled)
         await named({}, () => disableUsers(clusterCallOf(context)));
       return { header: headerOf(context) };
     }),
     rootCall(["AuthStatus", "status"], Nothing, AuthStatusResponse, async (_, { context }) => {
       await tryToCatchUp(clusterCallOf(context));
+      await ensureRoot(context);
       const { enabled, revision } = context.service.access.rules;
       return { header: headerOf(context), enabled, authRevision: revision };
     }),
     call(["Authenticate", "authenticate"], AuthenticateRequest, AuthenticateResponse, async (request, { context }) => {
-      if (!(await newestRules(clusterCallOf(context))).enabled) throw etcdError("authNotEnabled");
+      await awaitApplied(clusterCallOf(context));
+      if (!context.service.access.rules.enabled) throw etcdError("authNotEnabled");
       const { name, password } = request;
       const { token } = await named({ UNAUTHORIZED: "authFailed" }, () =>
         signIn(clusterCallOf(context), { name, password, ttlMs: context.settings.tokenTtlMs, slides: true }),
@@ -126,7 +129,7 @@ function users(): readonly Rpc[] {
       return { header: headerOf(context), roles: user.roles };
     }),
     rootCall(["UserList", "user/list"], Nothing, UserListResponse, async (_, { context }) => {
-      return { header: headerOf(context), users: [...(await newestRules(clusterCallOf(context))).users.keys()] };
+      return { header: headerOf(context), users: [...(await readPolicy(clusterCallOf(context))).users.keys()] };
     }),
     rootCall(["UserDelete", "user/delete"], NameRequest, OnlyHeader, ({ name }, { context }) =>
       change(context, { ...missing, INVALID_REQUEST: "invalidManagement" }, { kind: "deleteUser", name }),
@@ -146,7 +149,7 @@ function users(): readonly Rpc[] {
       UserGrantRoleRequest,
       OnlyHeader,
       async ({ user: name, role }, { context }) => {
-        const { users: all, roles: known } = await newestRules(clusterCallOf(context));
+        const { users: all, roles: known } = await readPolicy(clusterCallOf(context));
         if (!all.has(name)) throw etcdError("userNotFound");
         if (role !== rootName && !known.has(role)) throw etcdError("roleNotFound");
         if (all.get(name)?.roles.includes(role) === true) return { header: headerOf(context) };
@@ -158,7 +161,7 @@ function users(): readonly Rpc[] {
       UserRevokeRoleRequest,
       OnlyHeader,
       async ({ name, role }, { context }) => {
-        if (!(await newestRules(clusterCallOf(context))).users.has(name)) throw etcdError("userNotFound");
+        if (!(await readPolicy(clusterCallOf(context))).users.has(name)) throw etcdError("userNotFound");
         const names = { NOT_FOUND: "roleNotGranted", INVALID_REQUEST: "invalidManagement" } as const;
         return change(context, names, { kind: "takeRole", name, role });
       },
@@ -185,12 +188,12 @@ function roles(): readonly Rpc[] {
     rootCall(["RoleList", "role/list"], Nothing, RolesResponse, async (_, { context }) => {
       return {
         header: headerOf(context),
-        roles: [...(await newestRules(clusterCallOf(context))).roles.keys(), rootName],
+        roles: [...(await readPolicy(clusterCallOf(context))).roles.keys(), rootName],
       };
     }),
     rootCall(["RoleDelete", "role/delete"], RoleRequest, OnlyHeader, async ({ role: name }, { context }) => {
       if (name !== rootName) return change(context, missing, { kind: "deleteRole", name });
-      const { enabled, users } = await newestRules(clusterCallOf(context));
+      const { enabled, users } = await readPolicy(clusterCallOf(context));
       if (enabled) throw etcdError("invalidManagement");
       // The role root always exists, so deleting it only revokes it from all users.
       const holders = [...users.values()].filter(({ roles }) => roles.includes(rootName));
@@ -217,7 +220,7 @@ function roles(): readonly Rpc[] {
     ),
     rootCall(["RoleRevokePermission", "role/revoke"], RoleRevokeRequest, OnlyHeader, async (request, { context }) => {
       const { role: name } = request;
-      if (!(await newestRules(clusterCallOf(context))).roles.has(name)) throw etcdError("roleNotFound");
+      if (!(await readPolicy(clusterCallOf(context))).roles.has(name)) throw etcdError("roleNotFound");
       const right = { space: context.service.space, access: "readwrite", ...rangeOf(request) } as const;
       return change(context, { NOT_FOUND: "permissionNotGranted" }, { kind: "forbid", name, right });
     }),

@@ -1,14 +1,15 @@
 /** Resolves the user and space of a call. Clients with equal credentials share their identity and request batches. */
 import type { CallHead } from "../../net/http2/mod.ts";
-import { Caller, stranger } from "../../service/access/caller.ts";
+import type { GroupId } from "../../raft/mod.ts";
+import { ownCaller } from "../../service/access/access.ts";
+import { Caller, credentialsOf, stranger } from "../../service/access/caller.ts";
 import type { ServiceContext } from "../../service/context.ts";
+import { ChangeFeed } from "../../service/watch/change_feed.ts";
 import { watchChanges } from "../../service/watch/watch_changes.ts";
-import { defaultSpace, type ChangesQuery } from "../../wire/mod.ts";
+import { type ChangesQuery, defaultSpace } from "../../wire/mod.ts";
 import { clusterIdOf, type EtcdContext } from "./context.ts";
 import { etcdNotFound } from "./errors.ts";
-import { StoreAccess, requestTimeoutMs } from "./store_access.ts";
-import { ChangeFeed } from "../../service/watch/change_feed.ts";
-import { ownCaller } from "../../service/access/access.ts";
+import { requestTimeoutMs, StoreAccess } from "./store_access.ts";
 
 /** The size of the client cache. The oldest entry is evicted first. */
 const clientsMax = 10_000;
@@ -38,6 +39,10 @@ export class Clients {
       }
     });
   }
+
+  /** The group that a call addresses; null if this node does not know its space. */
+  readonly groupOf = (call: CallHead): GroupId | null =>
+    this.cluster.spaces.named(call.metadata(spaceHeader) ?? this.usualSpace)?.id ?? null;
 
   /** The context of a call. Throws if the space does not exist. */
   readonly contextOf = (call: CallHead): EtcdContext => {
@@ -87,16 +92,15 @@ class ClientsOfSpace {
     if (this.isAnonymous) return this.open;
     const { client } = call;
     const token = call.metadata("token") ?? call.metadata("authorization");
-    const commonName = client.certificate?.commonName ?? "";
     const authorization = token === null || /\s/.test(token.trim()) ? token : `Bearer ${token}`;
+    const credentials = credentialsOf(client, authorization);
     // A cached password would let a blocked address test guesses, so each call with a password is checked.
     if (token !== null && (token.length > cachedTokenLengthMax || /^\s*basic\s/i.test(token)))
-      return this.contextFor(new Caller(client.address, { authorization, commonName: null }));
-    const name = [client.address, commonName, authorization ?? ""].join("\n");
+      return this.contextFor(new Caller(client.address, credentials));
+    const name = [client.address, credentials.lacksCertificate, credentials.commonName, authorization].join("\n");
     const known = this.known.get(name);
     if (known !== undefined) return known;
-    const caller = new Caller(client.address, { authorization, commonName: commonName === "" ? null : commonName });
-    const context = this.contextFor(caller);
+    const context = this.contextFor(new Caller(client.address, credentials));
     this.known.set(name, context);
     const [first] = this.known.keys();
     if (this.known.size > clientsMax && first !== undefined) this.known.delete(first);
@@ -118,7 +122,17 @@ class ClientsOfSpace {
     const poll = { query: { ...query, extended }, timeoutMs: requestTimeoutMs, caller: ownCaller };
     service.router.poll(service.group, poll, (outcome) => {
       const isUsable = outcome.kind === "done" && extended === level.isAgreed && !service.node.hosts(service.group);
-      done(isUsable ? outcome.body : null);
+      const { freshness } = service.access;
+      const now = service.clock.now();
+      if (!isUsable || freshness.hasLeaseAt(now)) return done(isUsable ? outcome.body : null);
+      // This node decides who sees the changes. Without a current policy, each watch asks the host in its own name.
+      const body = new Uint8Array(outcome.body);
+      freshness.hold({
+        isReady: () => freshness.hasLeaseAt(now) || freshness.isCutOff,
+        deadline: now + (freshness.isCutOff ? 0 : requestTimeoutMs),
+        bytes: body.length,
+        done: () => done(freshness.hasLeaseAt(now) ? body : null),
+      });
     });
   }
 

@@ -1,12 +1,17 @@
 /** The Cluster service of etcd: lists and changes members. */
 import { ProaError } from "../../lib/errors.ts";
+import { addressOfUrl, freeServiceAddress } from "../../lib/member_url.ts";
 import type { MembershipRequest } from "../../node/mod.ts";
+import { auditChange } from "../../service/access/audit.ts";
 import type { MemberRecord } from "../../service/cluster/member_record.ts";
 import { changeMembers } from "../../service/cluster/members.ts";
-import { clusterCallOf, type EtcdContext, headerOf } from "./context.ts";
+import { newestRecords } from "../../service/cluster/records.ts";
+import { clusterCallOf, type EtcdContext, headerOf, rootCallOf } from "./context.ts";
 import { EtcdError, etcdError, type EtcdErrorName } from "./errors.ts";
 import type { Members } from "./members.ts";
+import { ensureRoot } from "./permission.ts";
 import {
+  type Member,
   MemberAddRequest,
   MemberAddResponse,
   MemberListRequest,
@@ -17,14 +22,9 @@ import {
   MemberRemoveResponse,
   MemberUpdateRequest,
   MemberUpdateResponse,
-  type Member,
 } from "./proto/cluster_messages.ts";
 import type { Id } from "./proto/schema.ts";
 import { type Rpc, unary } from "./rpc.ts";
-import { addressOfUrl, freeServiceAddress } from "../../lib/member_url.ts";
-import { ensureRoot } from "./permission.ts";
-import { newestRecords } from "../../service/cluster/records.ts";
-import { auditChange } from "../../service/access/audit.ts";
 
 const idMax = 0xffff_ffff;
 /** Membership is independent of the store's revision, so these responses carry no revision. */
@@ -49,7 +49,7 @@ export function clusterService(members: Members): readonly Rpc[] {
     return { header: headerOf(context, noRevision), members: await members.list() };
   };
   const update = async (context: EtcdContext, id: number, fields: MemberRecord): ReturnType<typeof change> => {
-    await members.update(clusterCallOf(context), id, (record) => ({ ...record, ...fields }));
+    await members.update(rootCallOf(context), id, (record) => ({ ...record, ...fields }));
     await newestRecords(clusterCallOf(context));
     return { header: headerOf(context, noRevision), members: await members.list() };
   };
@@ -72,7 +72,7 @@ export function clusterService(members: Members): readonly Rpc[] {
         const others = await checkPeerUrls(context, members, { ID: 0, peerURLs });
         if (isLearner && others.filter((member) => member.isLearner).length >= settings.learnersMax)
           throw etcdError("tooManyLearners");
-        if (!level.isAgreed) await level.tryToAgree(); // Not possible later, until the new member has started.
+        if (!level.isAgreed) await level.tryToAgree(rootCallOf(context)); // Not possible later, until the new member has started.
         const server = serverOf(context, peerURLs);
         const added = await change(context, { kind: "add", server });
         const answer = level.isAgreed
@@ -86,6 +86,7 @@ export function clusterService(members: Members): readonly Rpc[] {
       MemberRemoveRequest,
       MemberRemoveResponse,
       async ({ ID }, { context }) => {
+        await ensureRoot(context);
         try {
           return await change(context, { kind: "remove", id: memberId(ID) });
         } catch (error) {
@@ -99,6 +100,7 @@ export function clusterService(members: Members): readonly Rpc[] {
       MemberPromoteRequest,
       MemberPromoteResponse,
       async ({ ID }, { context }) => {
+        await ensureRoot(context);
         const member = (await members.list()).find((other) => other.ID === ID);
         // A member that was added as a voter promotes itself, unless it runs without an etcd port.
         const { learners } = context.service.node.status(0).members;
@@ -151,7 +153,7 @@ async function checkPeerUrls(
   await ensureRoot(context);
   const addresses = peerURLs.map(addressOfUrl);
   if (addresses.length === 0 || addresses.includes(null)) throw etcdError("memberBadUrls");
-  await newestRecords(clusterCallOf(context));
+  await newestRecords(rootCallOf(context));
   const list = await members.list();
   const taken = list.flatMap((member) => (member.ID === ID ? [] : member.peerURLs));
   if (taken.some((url) => addresses.includes(addressOfUrl(url)))) throw etcdError("peerUrlExists");

@@ -2,12 +2,13 @@
 import type { NodeService } from "../../node/mod.ts";
 import type { Caller } from "../../service/access/caller.ts";
 import type { Call } from "../../service/call.ts";
+import { requiring } from "../../service/call.ts";
 import type { ServiceContext } from "../../service/context.ts";
 import type { ChangeFeed } from "../../service/watch/change_feed.ts";
 import type { FeatureLevel } from "./feature_level.ts";
-import type { EtcdSettings } from "./settings.ts";
 import type { ResponseHeader } from "./proto/kv_messages.ts";
 import type { Id } from "./proto/schema.ts";
+import type { EtcdSettings } from "./settings.ts";
 import { requestTimeoutMs, type StoreAccess } from "./store_access.ts";
 
 /** Responds when there are changes, or at the timeout. Returns a function that cancels the poll. */
@@ -60,4 +61,9 @@ export function callOf({ service, user }: EtcdContext, label = "etcd"): Call {
 /** A service call about the whole cluster, such as its members or users. */
 export function clusterCallOf(context: EtcdContext): Call {
   return { ...callOf(context), context: context.cluster };
+}
+
+/** A call about the whole cluster that needs the role root, also after each wait. */
+export function rootCallOf(context: EtcdContext): Call {
+  return requiring(clusterCallOf(context), "root");
 }

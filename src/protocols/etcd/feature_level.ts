@@ -1,6 +1,6 @@
 /** Raises the feature level for calls that also work without it, so that they succeed during a rolling upgrade. */
 import { ProaError } from "../../lib/errors.ts";
-import { ownCaller } from "../../service/access/access.ts";
+import type { Call } from "../../service/call.ts";
 import { agreeOnLevel } from "../../service/cluster/level.ts";
 import type { ServiceContext } from "../../service/context.ts";
 import { groupZero } from "../../service/group.ts";
@@ -21,15 +21,17 @@ export class FeatureLevel {
     return this.cluster.node.view(groupZero).level >= levelOf.etcd;
   }
 
-  /** Resolves when the attempt has ended; {@link isAgreed} has its result. Authorize the call first. */
-  tryToAgree(): Promise<void> {
+  /** Resolves when the attempt has ended; {@link isAgreed} has its result. */
+  tryToAgree(call: Call): Promise<void> {
     const { cluster: context } = this;
     const now = context.clock.now();
     if (now < this.retryAt) return this.attempt;
     this.retryAt = now + retryMs;
-    const call = { context, caller: ownCaller, deadline: now + attemptMs };
-    return (this.attempt = agreeOnLevel(call, levelOf.etcd).catch((error: unknown) => {
-      if (!(error instanceof ProaError)) throw error;
-    }));
+    return (this.attempt = agreeOnLevel({ ...call, deadline: now + attemptMs }, levelOf.etcd).catch(
+      (error: unknown) => {
+        if (!(error instanceof ProaError)) throw error;
+        if (error.exit === 8) this.retryAt = -Infinity; // a denied caller must not delay the others
+      },
+    ));
   }
 }

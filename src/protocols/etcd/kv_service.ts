@@ -12,12 +12,15 @@ import {
   writeRange,
   writeTxnQuery,
 } from "../../wire/mod.ts";
-import { done, readKey, runTogether, written, compactedRevision, newestRevision } from "./commands.ts";
-import { callOf, type EtcdContext, headerOf } from "./context.ts";
+import { compactedRevision, done, newestRevision, readKey, runTogether, written } from "./commands.ts";
+import { callOf, type EtcdContext, headerOf, rootCallOf } from "./context.ts";
 import { etcdError } from "./errors.ts";
 import { fastPut, fastRange } from "./fast_calls.ts";
 import { ensurePermitted, permissionsOfPut } from "./key_permissions.ts";
 import { checkPut, keyValueOf, leaseOf, rangeOf } from "./key_values.ts";
+import { reportsLeaderChange } from "./leader_change.ts";
+import { keyValuesIn, resolveLeaseIds } from "./lease_ids.ts";
+import { ensureRoot } from "./permission.ts";
 import {
   CompactionRequest,
   CompactionResponse,
@@ -32,14 +35,11 @@ import {
   TxnResponse,
 } from "./proto/kv_messages.ts";
 import { RangeReader, readRange } from "./ranges.ts";
+import { checkRequestSize, exceedsQuota, rejectOverQuota } from "./request_size.ts";
 import { type Rpc, type RpcCall, unary } from "./rpc.ts";
 import type { StoreAccess } from "./store_access.ts";
 import { streamRange } from "./streamed_range.ts";
 import { runTxn } from "./txn.ts";
-import { reportsLeaderChange } from "./leader_change.ts";
-import { keyValuesIn, resolveLeaseIds } from "./lease_ids.ts";
-import { checkRequestSize, exceedsQuota, rejectOverQuota } from "./request_size.ts";
-import { ensureRoot } from "./permission.ts";
 
 export function kvService(): readonly Rpc[] {
   const range = unary(["/etcdserverpb.KV/Range", "/v3/kv/range"], RangeRequest, RangeResponse, answerRange);
@@ -176,7 +176,7 @@ async function compact(context: EtcdContext, revision: number): Promise<number> 
     // A new store counts as compacted at revision 1, but etcd accepts this request until a later compaction.
     if (revision < 0 || (await compactedRevision(store, "linearizable")) > 1) throw etcdError("compacted");
   } else {
-    if (!level.isAgreed) await level.tryToAgree();
+    if (!level.isAgreed) await level.tryToAgree(rootCallOf(context));
     await compactHistory(callOf(context), revision);
   }
   return newestRevision(store); // This node has then applied the compaction.

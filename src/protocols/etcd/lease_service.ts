@@ -1,4 +1,5 @@
 /** The Lease service of etcd. It uses the store's leases, with TTLs in seconds instead of milliseconds. */
+import { successor } from "../../lib/key_order.ts";
 import {
   type LeaseAnswer,
   leasesPageMax,
@@ -6,16 +7,18 @@ import {
   readGranted,
   readLeaseAnswer,
   readLeasesAnswer,
+  storedLeaseId,
   writeLease,
   writeLeaseQuery,
   writeLeasesQuery,
-  storedLeaseId,
 } from "../../wire/mod.ts";
-import { successor } from "../../lib/key_order.ts";
 import { done } from "./commands.ts";
-import { type EtcdContext, headerOf } from "./context.ts";
+import { callOf, type EtcdContext, headerOf } from "./context.ts";
 import { etcdError } from "./errors.ts";
+import { KeepAlive } from "./keep_alive.ts";
 import { leaseOf, noBytes } from "./key_values.ts";
+import { resolveLeaseIds } from "./lease_ids.ts";
+import { ensureUser } from "./permission.ts";
 import {
   LeaseGrantRequest,
   LeaseGrantResponse,
@@ -28,12 +31,9 @@ import {
   LeaseTimeToLiveRequest,
   LeaseTimeToLiveResponse,
 } from "./proto/cluster_messages.ts";
-import { ensureUser } from "./permission.ts";
 import type { Id } from "./proto/schema.ts";
 import { type Rpc, streaming, unary } from "./rpc.ts";
 import type { StoreAccess } from "./store_access.ts";
-import { KeepAlive } from "./keep_alive.ts";
-import { resolveLeaseIds } from "./lease_ids.ts";
 
 /** As in etcd, shorter TTLs are raised to this value, because such a lease would expire during an election. Seconds. */
 const ttlMin = 2;
@@ -101,7 +101,7 @@ export async function grant(
 ): Promise<{ readonly ID: Id; readonly TTL: number }> {
   const { store, level } = context;
   if (TTL > ttlRefused) throw etcdError("leaseTtlTooLarge");
-  if (!level.isAgreed) await ensureUser(context).then(() => level.tryToAgree());
+  if (!level.isAgreed) await ensureUser(context).then(() => level.tryToAgree(callOf(context)));
   const ttlMs = Math.min(ttlMax, Math.max(ttlMin, TTL)) * 1000;
   for (;;) {
     const etcdId = ID === 0 ? randomId() : ID;

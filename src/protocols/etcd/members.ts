@@ -4,12 +4,12 @@ import { isRecord, parseJson } from "../../lib/json.ts";
 import type { NodeService } from "../../node/mod.ts";
 import type { Server } from "../../raft/mod.ts";
 import type { Call } from "../../service/call.ts";
+import { memberRecord, type MemberRecord } from "../../service/cluster/member_record.ts";
 import { changeRecords, newestRecords } from "../../service/cluster/records.ts";
 import type { ServiceContext } from "../../service/context.ts";
 import { groupZero } from "../../service/group.ts";
 import type { Member } from "./proto/cluster_messages.ts";
 import type { EtcdSettings } from "./settings.ts";
-import { memberRecord, type MemberRecord } from "../../service/cluster/member_record.ts";
 
 const recordPrefix = "etcd/members/";
 /** How long the status of a member without a record is cached. Milliseconds. */
@@ -88,7 +88,7 @@ export class Members {
     };
   }
 
-  /** Changes the record of a member, and deletes the records of former members. Authorize the call first. */
+  /** Changes the record of a member, and deletes the records of former members. */
   async update(call: Call, id: number, change: (record: MemberRecord) => MemberRecord): Promise<void> {
     const name = `${recordPrefix}${id}`;
     while (call.context.clock.now() < call.deadline) {

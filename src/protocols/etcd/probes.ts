@@ -13,7 +13,8 @@ const liveChecks: Checks = { serializable_read: () => null };
 
 const readyChecks: Checks = {
   data_corruption: ({ node }) => (node.health.outOfService === null ? null : "alarm activated: CORRUPT"),
-  serializable_read: ({ node }) => node.health.outOfService?.message ?? null,
+  serializable_read: ({ node }) =>
+    node.health.outOfService?.message ?? (node.catchUpOf(0) === "current" ? null : "this node is still catching up"),
   linearizable_read: unreadyReason,
   non_learner: ({ node }) => (node.status(0).members.learners.includes(node.id) ? "not supported for learner" : null),
 };

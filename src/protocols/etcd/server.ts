@@ -32,6 +32,7 @@ import { PeerSamples } from "./peer_samples.ts";
 import { answerPlainPath, type PlainPort } from "./plain_paths.ts";
 import { grpcMethodOf, type Rpc } from "./rpc.ts";
 import { type EtcdOptions, etcdSettings, messageBytesMaxOf } from "./settings.ts";
+import { StartupGate } from "./startup_gate.ts";
 import { Traffic } from "./traffic.ts";
 import { watchService } from "./watch_service.ts";
 
@@ -58,6 +59,7 @@ export interface EtcdListener {
 
 /** The handlers that all listeners share. */
 interface Api {
+  readonly gate: StartupGate;
   readonly methods: ReadonlyMap<string, GrpcMethod>;
   readonly gateway: JsonGateway | null;
   readonly plain: PlainPort;
@@ -94,7 +96,7 @@ export async function startEtcdServer(options: EtcdServerOptions): Promise<EtcdS
   const messageBytesMax = messageBytesMaxOf(settings);
   const jsonBytesMax = Math.ceil(1.5 * messageBytesMax); // Base64 adds a third.
   const members = new Members(service, { address: options.address, scheme: tls === null ? "http" : "https", settings });
-  const { contextOf } = new Clients(service, { settings, level: new FeatureLevel(service) }, options.space);
+  const { contextOf, groupOf } = new Clients(service, { settings, level: new FeatureLevel(service) }, options.space);
   const traffic = new Traffic();
   const compactions = new Compactions(service.node);
   const rpcs = rpcsOf(members, traffic, compactions)
@@ -110,8 +112,10 @@ export async function startEtcdServer(options: EtcdServerOptions): Promise<EtcdS
   const peers = new PeerSamples(service);
   const quotaBytes = settings.quotaBytes > 0 ? settings.quotaBytes : service.limits.memoryLimitBytes;
   const metrics = etcdMetrics(traffic, peers, Number.isFinite(quotaBytes) ? quotaBytes : null);
+  const gate = new StartupGate(service, groupOf);
   const api = {
-    methods: new Map(rpcs.map((rpc) => [rpc.path, grpcMethodOf(rpc, contextOf)])),
+    gate,
+    methods: new Map(rpcs.map((rpc) => [rpc.path, gate.method(rpc.path, grpcMethodOf(rpc, contextOf))])),
     gateway: settings.hasGateway ? new JsonGateway(rpcs, receive, contextOf, service) : null,
     plain: { service, contextOf, scrape: scraper(metrics, settings.hasPublicMetrics ? "nothing" : "user") },
     traffic,
@@ -148,7 +152,7 @@ function serve(
 ): HttpServer {
   const { service, runtime, connectionLimit } = options;
   const { node } = service;
-  const { methods, plain, traffic, messageBytesMax } = api;
+  const { methods, traffic, messageBytesMax } = api;
   const gateway = serves === "metrics" ? null : api.gateway;
   const admission = new Admission({ hostname, allowedHosts: options.allowedHosts, servers: () => node.servers });
   const http2 = serveHttp2({
@@ -173,7 +177,8 @@ function serve(
       admission.check(request.headers);
       if (tls !== null) checkClient(request.client, "/", tls);
     });
-    const { status, headers, body } = refusal === null ? await answer(request, gateway, plain) : forbidden(refusal);
+    const { status, headers, body } =
+      refusal === null ? await answer(request, { ...api, gateway }) : forbidden(refusal);
     return new ServerResponse(body, { status, headers: { ...headers, ...admission.headersFor(request.headers) } });
   }
   const listen = tls?.listen ?? runtime.listen;
@@ -206,10 +211,14 @@ export function rpcsOf(members: Members, traffic: Traffic, compactions: Compacti
   ];
 }
 
-async function answer(request: ServerRequest, gateway: JsonGateway | null, plain: PlainPort): Promise<ServerResponse> {
+async function answer(request: ServerRequest, { gate, gateway, plain }: Api): Promise<ServerResponse> {
   if (request.method === "OPTIONS") return new ServerResponse(null); // a CORS preflight needs only the headers
   const path = new URL(request.url).pathname;
-  return (await gateway?.answer(request, path)) ?? answerPlainPath(plain, request, path);
+  return (
+    (await gate.request(request, path)) ??
+    (await gateway?.answer(request, path)) ??
+    answerPlainPath(plain, request, path)
+  );
 }
 
 /** Runs the checks of origin and certificate. Returns and audits their denial. */

@@ -1,8 +1,10 @@
 /** Dispatches requests to handlers. A request without a handler is rejected here, with the valid alternatives. */
 import { invalidRequest, type ProaError } from "../../lib/errors.ts";
 import type { ServerResponse } from "../../net/http/response.ts";
-import { authorize } from "../../service/call.ts";
+import { holdUntilCaughtUp } from "../../service/access/startup_gate.ts";
+import { authorize, requiring } from "../../service/call.ts";
 import { groupZero } from "../../service/group.ts";
+import { misdirected } from "../../service/routing/peer_http.ts";
 import { getAuth, postAuth, postToken } from "./access/sign_in_routes.ts";
 import {
   deleteRole,
@@ -59,14 +61,18 @@ import {
 import { postTxn } from "./keys/txn_routes.ts";
 import { getMetrics } from "./metrics_route.ts";
 import {
+  diagnostic,
   type Exchange,
   forAnybody,
   forKeys,
   forRoot,
   forUsers,
   type Handler,
+  probe,
   type RequestHeaders,
   type Route,
+  type Served,
+  timeoutOf,
 } from "./request/exchange.ts";
 import { emptyResponse, errorResponse, jsonResponse, viewHeaders } from "./request/responses.ts";
 import { parseQuery } from "./request/target.ts";
@@ -123,15 +129,15 @@ const routesOfSpaces: readonly Route[] = [
   },
   exact("/v1/history", { GET: forKeys(getHistory) }),
   { ...exact("/v1/watch", { GET: forKeys(getWatch) }), needsReplica: true },
-  { ...exact("/v1/events", { GET: forUsers(getEvents) }), needsReplica: true },
-  exact("/v1/nodes", { GET: forUsers(getNodes) }),
+  { ...exact("/v1/events", { GET: diagnostic(forUsers(getEvents)) }), needsReplica: true },
+  exact("/v1/nodes", { GET: diagnostic(forUsers(getNodes)) }),
   exact("/v1/settings", { GET: forUsers(getSettings), PATCH: forRoot(patchSettings) }),
   { ...exact("/v1/snapshot", { GET: forRoot(getSnapshot) }), needsReplica: true }, // with the digests of all passwords
   exact("/v1/leader/transfer", { POST: forRoot(postTransfer) }),
   exact("/v1/compact", { POST: forRoot(postCompact) }),
-  exact("/api/status", { GET: forUsers(getStatus) }),
-  { ...exact("/readyz", { GET: forAnybody(getReady) }), needsReplica: true },
-  exact("/rpc", { GET: forAnybody(openRpc) }), // each of its frames is checked
+  exact("/api/status", { GET: probe(forUsers(getStatus)) }),
+  { ...exact("/readyz", { GET: probe(forAnybody(getReady)) }), needsReplica: true },
+  exact("/rpc", { GET: probe(forAnybody(openRpc)) }), // each of its frames is checked
 ];
 
 /** The routes of the node and of the whole cluster. */
@@ -143,13 +149,13 @@ const routesOfNodes: readonly Route[] = [
     methods: { GET: forUsers(getSpace), PATCH: forRoot(patchSpace), DELETE: forRoot(deleteSpace) },
   },
   exact("/v1/backup", { GET: forRoot(getBackupStatus) }),
-  exact("/v1/members", { GET: forUsers(getMembers), POST: forRoot(postMembers) }),
+  exact("/v1/members", { GET: diagnostic(forUsers(getMembers)), POST: forRoot(postMembers) }),
   exact("/v1/join", { GET: forAnybody(getJoin), POST: forAnybody(postJoin) }), // the join token is the credential
-  exact("/v1/join/members", { GET: forAnybody(getJoinMembers) }), // the handler accepts peers and users
+  exact("/v1/join/members", { GET: diagnostic(forAnybody(getJoinMembers)) }), // the handler accepts peers and users
   exact("/v1/join/tokens", { GET: forRoot(getJoinTokens), POST: forRoot(postJoinTokens) }),
   { path: "/v1/join/tokens/{name}", matches: isJoinTokenPath, methods: { DELETE: forRoot(deleteJoinToken) } },
   exact("/v1/level", { POST: forRoot(postLevel) }),
-  exact("/v1/auth", { GET: forAnybody(getAuth), POST: forRoot(postAuth) }),
+  exact("/v1/auth", { GET: diagnostic(forAnybody(getAuth)), POST: forRoot(postAuth) }),
   exact("/v1/auth/token", { POST: forAnybody(postToken) }),
   exact("/v1/users", { GET: forRoot(getUsers), POST: forRoot(postUsers) }),
   {
@@ -163,10 +169,10 @@ const routesOfNodes: readonly Route[] = [
     matches: isRolePath,
     methods: { GET: forUsers(getRole), PATCH: forRoot(patchRole), DELETE: forRoot(deleteRole) },
   },
-  exact("/v1/machine", { GET: forUsers(getMachine) }),
-  exact("/v1/openapi.json", { GET: forUsers(getOpenapi) }),
-  exact("/metrics", { GET: forUsers(getMetrics) }),
-  exact("/livez", { GET: forAnybody(getLive) }),
+  exact("/v1/machine", { GET: diagnostic(forUsers(getMachine)) }),
+  exact("/v1/openapi.json", { GET: diagnostic(forUsers(getOpenapi)) }),
+  exact("/metrics", { GET: diagnostic(forUsers(getMetrics)) }),
+  exact("/livez", { GET: probe(forAnybody(getLive)) }),
 ];
 
 /** The routes that every node has. The first match is used. */
@@ -186,16 +192,46 @@ export async function answer(exchange: Exchange, route: Route | undefined): Prom
   if (route === undefined) return errorResponse(context, unknownRoute(target.path, exchange.routes), { status: 404 });
   const allow = allowedBy(route);
   if (isOptions) return emptyResponse(context, { status: 204, headers: { allow } });
-  const method = request.method === "HEAD" ? "GET" : request.method;
-  const served = Object.hasOwn(route.methods, method) ? route.methods[method] : undefined;
+  const method = methodOf(request);
+  const served = servedBy(route, method);
   if (served !== undefined) {
     if (route.takesId !== true || method === "GET") refuseId(request.headers, `${method} ${route.path}`);
     const { needs } = served;
     if (needs !== "nothing") await authorize(exchange, needs);
     const isRemote = route.needsReplica === true && !context.node.hosts(context.group);
-    return isRemote ? relayToHost(exchange) : served.handler(exchange);
+    return isRemote ? relayToHost(exchange) : served.handler(needs === "keys" ? exchange : requiring(exchange, needs));
   }
   return errorResponse(context, wrongMethod(route, request.method, allow), { status: 405, headers: { allow } });
+}
+
+/** Holds a request until this node has caught up with `space`. Resolves with the error response if it does not in time. */
+export function awaitCaughtUp(exchange: Exchange, route: Route, space: string): Promise<ServerResponse | null> | null {
+  const { context, request, forwardedTo } = exchange;
+  const { node, access, spaces } = context;
+  const groupOf = (): number | null => spaces.named(space)?.id ?? null;
+  if (access.freshness.hasCaughtUp(groupOf() ?? groupZero)) return null;
+  const method = methodOf(request);
+  const served = servedBy(route, method);
+  if (served === undefined || served.early === "always") return null;
+  // Diagnostics hold no data of a space, so they need only the policy.
+  if (served.early === "founding" && node.catchUpOf(groupZero) !== "behind") return null;
+  const kind = served.needs !== "keys" ? "other" : method === "GET" ? "read" : "write";
+  const failsFast = forwardedTo !== undefined;
+  return new Promise((resolve) => {
+    holdUntilCaughtUp(
+      context,
+      { kind, groupOf, timeoutMs: timeoutOf(request.headers, context.limits), bytes: request.url.length, failsFast },
+      (error) => resolve(error && errorResponse(context, error, failsFast ? { status: misdirected } : {})),
+    );
+  });
+}
+
+function methodOf({ method }: Exchange["request"]): string {
+  return method === "HEAD" ? "GET" : method;
+}
+
+function servedBy({ methods }: Route, method: string): Served | undefined {
+  return Object.hasOwn(methods, method) ? methods[method] : undefined;
 }
 
 /** The methods that `OPTIONS` reports for the whole server. Each is supported by some route. */

@@ -6,10 +6,12 @@ import type { Logger } from "../../lib/logger.ts";
 import { detach } from "../../net/http/failure_boundary.ts";
 import type { ServerRequest, ServerWebSocket, WebSocketHandler, WebSocketReceiver } from "../../net/http/types.ts";
 import type { GroupId } from "../../raft/mod.ts";
-import { type Caller, stranger } from "../../service/access/caller.ts";
+import { type Caller } from "../../service/access/caller.ts";
+import { holdUntilCaughtUp } from "../../service/access/startup_gate.ts";
 import { deny } from "../../service/call.ts";
 import { spaceStatus } from "../../service/cluster/status_json.ts";
 import type { ServiceContext } from "../../service/context.ts";
+import { behindError } from "../../service/errors.ts";
 import { groupZero, spaceOf } from "../../service/group.ts";
 import type { ServiceLimits } from "../../service/limits.ts";
 import { failed, isCausedByContent, type ServiceOutcome } from "../../service/request.ts";
@@ -88,6 +90,7 @@ class RpcSession implements WebSocketReceiver {
   private readonly writer: ByteWriter;
   /** The clients whose requests a node forwards, by delegation token. */
   private readonly forwarded = new Map<string, Caller>();
+  private readonly anonymous: Caller;
   /** The pending polls of this connection. */
   private readonly polls = new Set<{ cancel: () => void }>();
   private readonly postponed: PostponedReads;
@@ -98,6 +101,7 @@ class RpcSession implements WebSocketReceiver {
     this.socket = socket;
     this.options = options;
     this.writer = writer;
+    this.anonymous = options.context.access.callerOfProof(null, options.caller);
     this.postponed = new PostponedReads(socket, options.context.limits.unreadBytesMax / 4, (request) => {
       if (!this.closed) this.take(request);
     });
@@ -113,9 +117,38 @@ class RpcSession implements WebSocketReceiver {
     if (frame.length > this.options.context.limits.messageBytesMax && (request?.hops ?? 0) === 0)
       return this.drop(1009, "the message is too large");
     if (request === null) return;
+    const { freshness } = this.options.context.access;
+    if (request.kind === "status" || freshness.hasCaughtUp(this.groupOf(request) ?? groupZero)) this.dispatch(request);
+    else this.waitFor(this.dispatchWhenCaughtUp(request), request);
+  }
+
+  private dispatch(request: RpcRequest): void {
     const group = this.groupOf(request);
     if (group === null) this.waitFor(this.findGroup(request), request);
     else this.take(group === request.group ? request : { ...request, group });
+  }
+
+  private dispatchWhenCaughtUp(request: RpcRequest): Promise<void> {
+    const { context } = this.options;
+    const { kind, hops, body } = request;
+    const timeoutMs = Math.min(request.timeoutMs, context.limits.timeoutMsMax);
+    const deadline = context.clock.now() + timeoutMs;
+    const groupOf = (): GroupId | null => this.groupOf(request);
+    const held = {
+      kind: kind === "write" ? kind : "read",
+      groupOf,
+      timeoutMs,
+      bytes: body.length,
+      failsFast: hops > 0,
+    } as const;
+    return new Promise((resolve) => {
+      holdUntilCaughtUp(context, held, (error) => {
+        resolve();
+        if (error !== null) this.end({ ...request, group: groupOf() ?? groupZero }, failed(error));
+        else if (!this.closed)
+          this.dispatch({ ...request, timeoutMs: Math.max(1, Math.floor(deadline - context.clock.now())) });
+      });
+    });
   }
 
   /** Backpressure for frames that wait until this node has caught up. They are not authorized, so no queue limits them. */
@@ -147,7 +180,9 @@ class RpcSession implements WebSocketReceiver {
     const group = this.groupOf(request);
     if (group !== null) return this.take({ ...request, group });
     const caller = this.callerOf(request);
-    const denial = access.problemWithNeed(caller, "user");
+    const denial = access.freshness.hasCaughtUp(groupZero)
+      ? access.problemWithNeed(caller, "user")
+      : behindError("read", context, 0);
     const isNamed = space !== null && request.group === groupZero;
     const missing = isNamed
       ? spaces.unknown(space)
@@ -182,10 +217,10 @@ class RpcSession implements WebSocketReceiver {
   /** The client of the connection, or the client that a forwarding node's delegation token names. */
   private callerOf({ proof, hops }: RpcRequest): Caller {
     // A forwarded request without a delegation token is anonymous, whatever the node's own identity.
-    if (proof === undefined) return hops === 0 ? this.options.caller : stranger;
+    if (proof === undefined) return hops === 0 ? this.options.caller : this.anonymous;
     let caller = this.forwarded.get(proof);
     if (caller === undefined) {
-      caller = this.options.context.access.callerOfProof(proof, this.options.caller.from);
+      caller = this.options.context.access.callerOfProof(proof, this.options.caller);
       // Any client can send a delegation token, so the cache keeps neither invalid nor padded tokens.
       if (caller.identity.kind === "nobody" || proof.length > cachedProofLengthMax) return caller;
       if (this.forwarded.size >= forwardedMax) this.forwarded.clear();
@@ -204,7 +239,7 @@ class RpcSession implements WebSocketReceiver {
         if (problem !== null)
           return this.end(request, failed(deny({ context, caller, label: labels.status }, problem)));
         const { group } = request;
-        const status = spaceStatus({ node, group, router });
+        const status = spaceStatus({ node, group, router, access });
         const { appliedIndex } = router.viewOf(group);
         this.end(request, { kind: "done", body: utf8.encode(JSON.stringify(status)), appliedIndex });
       },
@@ -259,7 +294,10 @@ class RpcSession implements WebSocketReceiver {
   private respond({ requestId, group }: Pick<RpcRequest, "requestId" | "group">, outcome: ServiceOutcome): void {
     if (this.closed || this.isTooSlow()) return;
     const { writer } = this;
-    const { term, leader, revision, appliedIndex } = this.options.context.router.viewOf(group);
+    const { router, access } = this.options.context;
+    const view = router.viewOf(group);
+    const { term, leader, appliedIndex } = view;
+    const revision = access.freshness.hasCaughtUp(group) ? view.revision : 0;
     writer.reset();
     writeResponseHeader(writer, { status: statusOf(outcome), requestId, leader, term, revision, appliedIndex });
     switch (outcome.kind) {

@@ -1,38 +1,28 @@
 /**
- * Authentication and authorization for the service port. Decisions use the policy that this node has applied. Before a
- * denial, the node catches up with the newest policy, so that a recent grant is honored. A request is authorized again
- * if the policy changes before it takes effect: a read before its response, and a write by the stamp of its log entry.
+ * Authentication and authorization for all protocols. Decisions use the policy that this node has applied, and
+ * `freshness.ts` decides when that policy is new enough. Before a denial, the node catches up, so that a recent grant is
+ * honored. A request is authorized again if the policy changes before it takes effect: a read before its response, and
+ * a write by the stamp of its log entry.
  */
 import type { AuditLog } from "../../auth/audit_log.ts";
 import { PasswordChecks } from "../../auth/password_checks.ts";
-import { lackOfCommands, lackOfQueries, lackOfQuery, touchesLeases } from "../../auth/permits.ts";
+import { lackOfCommands, lackOfQueries, lackOfQuery } from "../../auth/permits.ts";
 import { Rights } from "../../auth/rights.ts";
 import type { Rules, User } from "../../auth/rules.ts";
 import { type Claims, readToken, type Seal, writeToken } from "../../auth/tokens.ts";
 import { ByteReader } from "../../lib/byte_reader.ts";
-import { ByteWriter } from "../../lib/byte_writer.ts";
 import type { ProaError } from "../../lib/errors.ts";
 import { reportInternalError } from "../../net/http/failure_boundary.ts";
 import type { ServerRequest } from "../../net/http/types.ts";
 import type { Clock, NodeService } from "../../node/mod.ts";
-import {
-  checkEntrySize,
-  CommandCursor,
-  decodeRules,
-  defaultSpace,
-  type Query,
-  QueryCursor,
-  readLeaseAnswer,
-  writeAs,
-  writeRange,
-  writeWithin,
-} from "../../wire/mod.ts";
+import { CommandCursor, decodeRules, defaultSpace, type Query, QueryCursor, readLeaseAnswer } from "../../wire/mod.ts";
 import { groupZero } from "../group.ts";
 import {
   badAuthorization,
   badToken,
   barred,
   busy,
+  expiredInStream,
   expiredProof,
   expiredToken,
   forbidden,
@@ -43,31 +33,28 @@ import {
   wrongPasswordOfMany,
 } from "./access_errors.ts";
 import { Caller, type Credentials, type Identity } from "./caller.ts";
+import { Freshness, type FreshnessOptions } from "./freshness.ts";
 import type { Need } from "./need.ts";
 import { SlidingTokens } from "./sliding_tokens.ts";
+import { noCertificate } from "./tls.ts";
 
 /** How long a node waits for the newest policy before it denies a request under its current policy. Milliseconds. */
 const freshWithinMs = 1000;
 /** The lifetime of a delegation token. The clocks of two nodes may differ by half of it. Milliseconds. */
 const proofMs = 10 * 60_000;
 
-/** A query for an empty range. It needs no permission, and is as fresh as any other read. */
-const nothing = ((): Uint8Array => {
-  const writer = new ByteWriter();
-  writeRange(writer, { start: Uint8Array.of(0), end: Uint8Array.of(0), limit: 1, keysOnly: true });
-  return writer.take();
-})();
-
-export interface AccessOptions {
-  readonly node: NodeService;
-  readonly clock: Clock;
+export interface AccessOptions extends FreshnessOptions {
   readonly audit?: AuditLog | null;
+  /** Whether clients need a certificate while authentication is disabled. */
+  readonly needsCertificateWithoutUsers?: boolean;
 }
 
 export class Access {
   readonly audit: AuditLog | null;
+  readonly freshness: Freshness;
   private readonly node: NodeService;
   private readonly clock: Clock;
+  private readonly needsCertificateWithoutUsers: boolean;
   private readonly passwords: PasswordChecks;
   private readonly proofs = new WeakMap<
     Caller,
@@ -77,7 +64,9 @@ export class Access {
   private readonly slidingTokens = new SlidingTokens();
   private clusterId: string | null = null;
 
-  constructor({ node, clock, audit = null }: AccessOptions) {
+  constructor({ node, clock, limits, audit = null, needsCertificateWithoutUsers = false }: AccessOptions) {
+    this.freshness = new Freshness({ node, clock, limits });
+    this.needsCertificateWithoutUsers = needsCertificateWithoutUsers;
     this.audit = audit;
     this.node = node;
     this.clock = clock;
@@ -91,15 +80,16 @@ export class Access {
   /** The client's current permissions, or the reason why it is not authenticated. */
   rightsOf(caller: Caller, space = defaultSpace): Rights | ProaError {
     const { rules } = this;
-    if (!rules.enabled) return Rights.all;
+    if (!rules.enabled) return this.problemWithoutUsers(caller) ?? Rights.all;
     if (caller.identity.kind === "nobody" && caller.checkedBy !== rules) this.identifyWithoutPassword(caller);
     const { identity, decided } = caller;
-    if (identity.kind === "node") return Rights.all;
     if (identity.kind === "nobody") return identity.problem ?? noUser();
+    if (decided?.rules !== rules && isOfOtherSecret(identity, rules)) return badToken();
+    if (identity.kind === "node") return Rights.all;
     const { lifetime } = identity;
     const now = Date.now();
     if (lifetime !== undefined && lifetime.expiresAt > now) lifetime.expiresAt = now + lifetime.idleMs;
-    else if (identity.expiresAt <= now) return expiredToken();
+    else if (identity.expiresAt <= now) return identity.isForwarded === true ? expiredInStream() : expiredToken();
     if (decided?.rules === rules && decided.space === space) return decided.rights;
     const user = rules.users.get(identity.name);
     if (identity.since === null && user === undefined) return unknownCertificate(identity.name, this.rules);
@@ -110,11 +100,16 @@ export class Access {
     return rights;
   }
 
+  /** The ports check this for each new request. A connection that was opened while users were enabled gets here. */
+  problemWithoutUsers({ credentials }: Caller): ProaError | null {
+    return this.needsCertificateWithoutUsers && credentials.lacksCertificate === true ? noCertificate() : null;
+  }
+
   /**
    * Why a client does not meet a route's requirement; null if it does. Accurate only if this node's policy is current.
    */
   problemWithNeed(caller: Caller, need: Need): ProaError | null {
-    if (need === "nothing" || !this.rules.enabled) return null;
+    if (need === "nothing") return null;
     const rights = this.rightsOf(caller);
     if (!(rights instanceof Rights)) return rights;
     return need !== "root" || rights.isRoot
@@ -129,7 +124,7 @@ export class Access {
     body: Uint8Array,
     space: string = defaultSpace,
   ): ProaError | null {
-    if (!this.rules.enabled) return null;
+    if (!this.rules.enabled) return this.problemWithoutUsers(caller);
     const rights = this.rightsOf(caller, space);
     if (!(rights instanceof Rights)) return rights;
     const lack = kind === "write" ? lackOfCommands(body, rights) : lackOfQueries(body, rights);
@@ -138,7 +133,7 @@ export class Access {
   }
 
   problemWithQuery(caller: Caller, query: Query, space: string = defaultSpace): ProaError | null {
-    if (!this.rules.enabled) return null;
+    if (!this.rules.enabled) return this.problemWithoutUsers(caller);
     const rights = this.rightsOf(caller, space);
     if (!(rights instanceof Rights)) return rights;
     const lack = lackOfQuery(query, rights);
@@ -170,29 +165,6 @@ export class Access {
       if (keys.some((key) => !rights.mayReadKey(key))) return unreadableLease(caller.user ?? "");
     }
     return null;
-  }
-
-  /**
-   * The commands as they are written to the log. Commands whose keys are known only at apply time carry the user or the
-   * user's permissions.
-   */
-  asUser(caller: Caller, commands: Uint8Array, space = defaultSpace): Uint8Array {
-    const { user } = caller;
-    const { rules } = this;
-    if (!rules.enabled || user === null || !touchesLeases(commands)) return commands;
-    const known = rules.users.get(user);
-    const isElsewhere = space !== defaultSpace; // the stores of other spaces have no access policy
-    if (isElsewhere && known !== undefined && rules.rightsOf(known, space).isRoot) return commands;
-    const writer = new ByteWriter(commands.length + 128);
-    let start = 0;
-    for (const cursor = new CommandCursor(commands); cursor.next(); start = cursor.end) {
-      const command = commands.subarray(start, cursor.end);
-      if (!touchesLeases(command)) writer.bytes(command);
-      else if (isElsewhere) writeWithin(writer, known === undefined ? [] : rules.allowedTo(known, space), command);
-      else writeAs(writer, user, command);
-      checkEntrySize(writer.length);
-    }
-    return writer.take();
   }
 
   /** Catches up with the newest policy and checks the client's credentials again. Call it before a denial. */
@@ -239,10 +211,11 @@ export class Access {
     caller.checkedBy = identity.kind === "nobody" && identity.passing === true ? null : rules;
   }
 
-  /** The client for which the node at `from` forwards a request, as identified by the delegation token `proof`. */
-  callerOfProof(proof: string, from: string): Caller {
-    const caller = new Caller(from, { authorization: `Bearer ${proof}`, commonName: null });
-    caller.identity = this.identityOfToken(proof);
+  /** The client for which `sender` forwards a request, as identified by the delegation token `proof`; anonymous without one. */
+  callerOfProof(proof: string | null, sender: Caller): Caller {
+    const authorization = proof === null ? null : `Bearer ${proof}`;
+    const caller = new Caller(sender.from, { ...sender.credentials, authorization, commonName: null });
+    if (proof !== null) caller.identity = this.identityOfToken(proof);
     return caller;
   }
 
@@ -285,10 +258,11 @@ export class Access {
     if (claims === null) return { kind: "nobody", problem: badToken() };
     const lifetime = this.slidingTokens.lifetimeOf(claims);
     if ((lifetime ?? claims).expiresAt <= Date.now())
-      return { kind: "nobody", problem: claims.kind === "user" ? expiredToken() : expiredProof(claims.expiresAt) };
+      return { kind: "nobody", problem: claims.kind === "user" ? expiredToken() : expiredProof() };
+    const { secret } = this.rules;
     return claims.kind === "node"
-      ? { kind: "node" }
-      : { ...claims, kind: "user", lifetime, isForwarded: claims.kind === "forwarded" };
+      ? { kind: "node", secret }
+      : { ...claims, kind: "user", secret, lifetime, isForwarded: claims.kind === "forwarded" };
   }
 
   /** Verifies a name and password, and returns the resulting identity. */
@@ -369,15 +343,19 @@ export class Access {
    * Resolves once this node has applied all acknowledged changes to the policy and to the directory of spaces, or after
    * a short timeout.
    */
-  catchUp(): Promise<void> {
-    return new Promise((resolve) => {
-      const cancel = this.clock.at(this.clock.now() + freshWithinMs, resolve);
-      this.node.read(groupZero, { queries: nothing, count: 1, consistency: "linearizable" }, () => {
-        cancel();
-        resolve();
-      });
-    });
+  async catchUp(): Promise<void> {
+    const { freshness, node, clock } = this;
+    const now = clock.now();
+    await freshness.wait(
+      () => freshness.isConfirmedSince(now) || node.view(groupZero).leader === null,
+      now + freshWithinMs,
+    );
   }
+}
+
+/** Enabling authentication again replaces the secret, which ends the tokens that open connections have presented. */
+function isOfOtherSecret({ secret }: { readonly secret?: Uint8Array }, rules: Rules): boolean {
+  return secret !== undefined && secret !== rules.secret && Buffer.compare(secret, rules.secret) !== 0;
 }
 
 /** Whether the commands change only the client's own password. */

@@ -136,11 +136,13 @@ export function unreadableLease(user: string): ProaError {
 }
 
 /** The forwarding node considered the credential valid, so the two nodes disagree about the time. */
-export function expiredProof(expiresAt: number): ProaError {
-  const seconds = Math.round((Date.now() - expiresAt) / 1000);
-  if (seconds < 5) return expiredToken(); // it expired in transit
+export function expiredProof(): ProaError {
   return unauthorized(
-    `the clocks of two nodes differ by at least ${seconds} s, so a forwarded credential has expired`,
+    "a forwarded credential has expired, so the clocks of two nodes differ by more than 5 minutes",
     "synchronize the clocks with NTP; proa doctor shows the difference",
   );
 }
+
+/** A forwarded credential that was valid at first. It expires with the client's token, if the client has one. */
+export const expiredInStream = (): ProaError =>
+  unauthorized("the token has expired, or the clocks of two nodes differ by more than 5 minutes", newToken);

@@ -1,9 +1,10 @@
 /** The client of a request or connection: its credentials and its verified identity. */
-import type { ServerRequest } from "../../net/http/types.ts";
-import type { TokenLifetime } from "./sliding_tokens.ts";
 import type { Rights } from "../../auth/rights.ts";
 import type { Rules } from "../../auth/rules.ts";
 import type { ProaError } from "../../lib/errors.ts";
+import type { ClientConnection } from "../../net/http/client_connection.ts";
+import type { ServerRequest } from "../../net/http/types.ts";
+import type { TokenLifetime } from "./sliding_tokens.ts";
 
 /** The credentials that a client presents. */
 export interface Credentials {
@@ -11,6 +12,8 @@ export interface Credentials {
   readonly authorization: string | null;
   /** The common name of the client's certificate. */
   readonly commonName: string | null;
+  /** Set for a TLS connection without a client certificate. */
+  readonly lacksCertificate?: boolean;
 }
 
 export type Identity =
@@ -25,9 +28,11 @@ export type Identity =
       readonly lifetime?: TokenLifetime | undefined;
       /** Whether the identity comes from another node of this cluster, to which the client is connected. */
       readonly isForwarded?: boolean;
+      /** The secret that verified the token, if the client presented one. */
+      readonly secret?: Uint8Array;
     }
   /** A node of this cluster, acting on its own behalf. */
-  | { readonly kind: "node" }
+  | { readonly kind: "node"; readonly secret?: Uint8Array }
   /** An unauthenticated client. */
   | {
       readonly kind: "nobody";
@@ -57,10 +62,9 @@ export class Caller {
 
   /** The client that sent `request`. */
   static of({ headers, client }: Pick<ServerRequest, "headers" | "client">): Caller {
+    const credentials = credentialsOf(client, headers.get("authorization"));
     // A forwarded request carries the node's certificate, which does not identify the client.
-    const commonName = headers.has("x-proa-hops") ? "" : (client.certificate?.commonName ?? "");
-    const authorization = headers.get("authorization");
-    return new Caller(client.address, { authorization, commonName: commonName === "" ? null : commonName });
+    return new Caller(client.address, headers.has("x-proa-hops") ? { ...credentials, commonName: null } : credentials);
   }
 
   /** Whether another node forwarded the request. */
@@ -72,6 +76,18 @@ export class Caller {
   get user(): string | null {
     return this.identity.kind === "user" ? this.identity.name : null;
   }
+}
+
+export function credentialsOf(
+  { certificate, isEncrypted }: ClientConnection,
+  authorization: string | null,
+): Credentials {
+  const name = certificate?.commonName ?? "";
+  return {
+    authorization,
+    commonName: name === "" ? null : name,
+    lacksCertificate: isEncrypted && certificate === null,
+  };
 }
 
 /** An anonymous client. */

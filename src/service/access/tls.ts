@@ -1,8 +1,8 @@
 /** The TLS checks of the service port, which run before a request is processed. */
 import type { Security } from "../../client/security.ts";
+import { ProaError } from "../../lib/errors.ts";
 import type { ClientConnection } from "../../net/http/client_connection.ts";
 import type { Listen } from "../../net/http/stream.ts";
-import { ProaError } from "../../lib/errors.ts";
 
 /** A certificate that this node uses now. */
 export interface ShownCertificate {
@@ -48,6 +48,14 @@ export function checkClient(client: ClientConnection, path: string, tls: Omit<Se
   throw unauthorized(
     "the client presented no certificate",
     "issue one with the cluster's CA (proa cert client NAME), and pass it with --cert",
+  );
+}
+
+/** For a cluster with its own CA, where a certificate is the only credential while users are disabled. */
+export function noCertificate(): ProaError {
+  return unauthorized(
+    "a client certificate is required while users are disabled",
+    "use a current client certificate: see docs/start/cluster.md",
   );
 }
 

@@ -14,11 +14,10 @@ import {
   type RulesProblem,
   writeRules,
 } from "../../wire/mod.ts";
-import { type Call, deny, newestRevision, submit } from "../call.ts";
+import { type Call, catchUp, deny, submit } from "../call.ts";
 import { agreeOnLevel } from "../cluster/level.ts";
 import { statusOfMembers } from "../cluster/member_statuses.ts";
 import { operation } from "../operation.ts";
-import { ownCaller } from "./access.ts";
 import { wrongPassword } from "./access_errors.ts";
 import { usersEvent } from "./audit_events.ts";
 import { Caller } from "./caller.ts";
@@ -47,7 +46,7 @@ export const readRole = operation<string, readonly Right[] | null>({
   action: "show the role",
   need: (name, { caller, context }) =>
     context.access.rules.users.get(caller.user ?? "")?.roles.includes(name) === true ? "user" : "root",
-  run: async (call, name) => (name === rootRole ? [] : ((await newestRules(call)).roles.get(name) ?? null)),
+  run: async (call, name) => (await newestRules(call)).roles.get(name) ?? (name === rootRole ? [] : null),
 });
 
 /** How long a token is valid. Milliseconds. */
@@ -64,8 +63,9 @@ export const signIn = operation<
     const { access } = call.context;
     const basic = Buffer.from(`${name}:${password}`).toString("base64");
     const caller = new Caller(call.caller.from, { authorization: `Basic ${basic}`, commonName: null });
+    await access.catchUp();
     await access.identify(caller);
-    if (!access.rules.enabled || access.problemWithNeed(caller, "user") !== null) await access.renew(caller);
+    if (access.rules.enabled && access.problemWithNeed(caller, "user") !== null) await access.renew(caller);
     if (!access.rules.enabled) throw invalidRequest("sign in", "authentication is not enabled", "no token is needed");
     const denial = access.problemWithNeed(caller, "user");
     const user = caller.user === name ? access.rules.users.get(name) : undefined;
@@ -86,9 +86,9 @@ async function change(call: Call, changes: readonly RulesChange[]): Promise<Comm
   });
 }
 
-/** The policy, including all acknowledged changes. The caller must check that the client may see it. */
-export async function newestRules(call: Call): Promise<Rules> {
-  await newestRevision({ ...call, caller: ownCaller });
+/** The policy, including all acknowledged changes. */
+async function newestRules(call: Call): Promise<Rules> {
+  await catchUp(call);
   return call.context.access.rules;
 }
 

@@ -8,7 +8,7 @@ import { isRecord } from "../../lib/json.ts";
 import { levelKnown, readResult, writeLevel } from "../../wire/mod.ts";
 import { ownCaller } from "../access/access.ts";
 import { auditChange } from "../access/audit.ts";
-import { type Call, inCluster, newestRevision, submitHere } from "../call.ts";
+import { authorize, authorizeAgain, awaitApplied, type Call, catchUp, inCluster, submitHere } from "../call.ts";
 import { groupZero } from "../group.ts";
 import { operation, requireLeader } from "../operation.ts";
 import { type MemberStatus, statusOfMembers } from "./member_statuses.ts";
@@ -17,24 +17,28 @@ const action = "set the feature level";
 
 /**
  * Resolves once the cluster has agreed on `level` and this node has applied that. Works on any node and in any space.
- * Authorize the request that needs the level first. Rejects with UPGRADE_NEEDED if a member is too old or is down.
+ * Rejects with UPGRADE_NEEDED if a member is too old or is down.
  */
 export async function agreeOnLevel(call: Call, level: number): Promise<void> {
   const { node, access } = call.context;
   if (node.view(groupZero).level >= level) return;
   if (level > levelKnown) throw invalidRequest(action, `this build supports only feature level ${levelKnown}`);
-  const own = { ...inCluster(call), caller: ownCaller };
-  if (node.view(groupZero).role !== "leader") await newestRevision(own); // waits for a leader
+  if (node.isEstablishedLeader(groupZero)) await authorizeAgain(call);
+  else await catchUp(call); // also waits for a leader
+  await authorize(call, "user");
   if (node.view(groupZero).level >= level) return;
+  // Any permitted request may need a level. The node raises it for a user who could not, and does nothing else.
+  const isRoot = access.problemWithNeed(call.caller, "root") === null;
+  const raising = { ...inCluster(call), caller: isRoot ? call.caller : ownCaller };
   try {
-    await raiseLevel(own, level);
+    await raiseLevel(raising, level);
   } catch (error) {
     // An older leader rejects the route or the level. Name the members that need the upgrade instead.
-    if (error instanceof ProaError && error.code === "INVALID_REQUEST") await refuseOldMembers(own, level);
+    if (error instanceof ProaError && error.code === "INVALID_REQUEST") await refuseOldMembers(raising, level);
     throw error;
   }
   auditChange(access.audit, call.caller, { event: "level", level });
-  await newestRevision(own);
+  await awaitApplied(raising);
 }
 
 const raiseLevel = operation<number, unknown>({

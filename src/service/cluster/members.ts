@@ -1,11 +1,10 @@
 /** Changes the members of the cluster. */
-import { throwUncaught } from "../../net/http/failure_boundary.ts";
 import { invalidRequest, ProaError } from "../../lib/errors.ts";
 import { sleep } from "../../lib/sleep.ts";
+import { throwUncaught } from "../../net/http/failure_boundary.ts";
 import { type GuardedOutcome, type MembershipRequest, type SpaceVoters, targetOf } from "../../node/mod.ts";
 import type { Membership, NodeId, Server } from "../../raft/mod.ts";
-import { type Call, remainingMs } from "../call.ts";
-import { ownCaller } from "../access/access.ts";
+import { authorizeAgain, type Call, remainingMs } from "../call.ts";
 import { groupZero } from "../group.ts";
 import { nodeTimeoutMs } from "../limits.ts";
 import { operation } from "../operation.ts";
@@ -17,6 +16,8 @@ export interface MemberChange {
   readonly request: MembershipRequest;
   /** Whether to report the result without changing anything. */
   readonly plan: boolean;
+  /** Set for the second step of a change, which has no audit event of its own. */
+  readonly isFollowUp?: boolean;
 }
 
 type MemberSets = Pick<Membership, "voters" | "learners">;
@@ -36,7 +37,7 @@ const action = "change the members";
 export const changeMembers = operation<MemberChange, MemberChangeResult>({
   action,
   need: "root",
-  audit: ({ request, plan }) => (plan ? null : { event: "members", change: request }),
+  audit: ({ request, plan, isFollowUp = false }) => (plan || isFollowUp ? null : { event: "members", change: request }),
   forward: ({ request, plan }) => ({ path: "/v1/members", body: { [request.kind]: operandOf(request), plan } }),
   async run(call, wanted) {
     const { request, plan } = wanted;
@@ -65,10 +66,10 @@ async function removeDemoted(call: Call, leaving: readonly NodeId[]): Promise<vo
   await awaitFollowers(call, hint);
   // This node goes last, because a removed node cannot forward requests.
   for (const id of leaving.toSorted((a, b) => Number(a === node.id) - Number(b === node.id))) {
-    const next = { request: { kind: "remove", id }, plan: false } as const;
+    const next = { request: { kind: "remove", id }, plan: false, isFollowUp: true } as const;
     while (!node.view(groupZero).removed) {
       try {
-        await changeMembers({ ...call, caller: ownCaller, forwardedTo: undefined }, next);
+        await changeMembers({ ...call, forwardedTo: undefined }, next);
         break;
       } catch (cause) {
         if (!(cause instanceof ProaError)) throw cause;
@@ -149,6 +150,7 @@ function silenceMs(timeoutMs: number): number {
 async function changeWithRetries(call: Call, wanted: MemberChange): Promise<GuardedOutcome> {
   const timeoutMs = remainingMs(call);
   for (;;) {
+    await authorizeAgain(call);
     const outcome = await change(call, wanted);
     const isSilence = outcome.kind === "refused" && outcome.reason === "quorumLost";
     const isMoving = outcome.kind === "blocked" && outcome.blockers.every(({ reason }) => reason !== "pinned");

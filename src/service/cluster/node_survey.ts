@@ -2,11 +2,11 @@
  * Collects the status of the other nodes. Concurrent clients share one request per node, and an unresponsive node
  * delays a response only briefly.
  */
-import { detach } from "../../net/http/failure_boundary.ts";
 import { exchange, type HttpAnswer } from "../../client/http/exchange.ts";
 import type { Security } from "../../client/security.ts";
 import { pathInSpace } from "../../client/space_path.ts";
 import { isRecord, parseJson } from "../../lib/json.ts";
+import { detach } from "../../net/http/failure_boundary.ts";
 import type { Clock, NodeService } from "../../node/mod.ts";
 import type { GroupId, Millis, NodeId, Server } from "../../raft/mod.ts";
 import { decodeError } from "../../wire/mod.ts";
@@ -97,15 +97,19 @@ class NodeSurvey {
   }
 
   private replyOf({ id, service }: Server): NodeReply {
-    const { node, clock, router } = this.ports;
+    const { node, clock, router, access } = this.ports;
     const { id: group } = this.space;
     if (id === node.id) {
-      const status = spaceStatus({ node, group, router });
+      const status = spaceStatus({ node, group, router, access });
       return { id, service, status, reason: null, age_ms: 0 };
     }
     const { status, reason, at } = this.subjectOf({ id, service });
     if (at === null) return { id, service, status: null, reason: "timed out", age_ms: 0 };
-    return { id, service, status, reason, age_ms: Math.round(clock.now() - at) };
+    const age_ms = Math.round(clock.now() - at);
+    // The survey runs in the name of this node, whose policy may still admit a client that the other node would reject.
+    if (Number(status?.["policy_revision"]) > access.rules.revision)
+      return { id, service, status: null, reason: `node ${node.id} has an older access policy`, age_ms };
+    return { id, service, status, reason, age_ms };
   }
 
   private subjectOf({ id, service }: Pick<Server, "id" | "service">): Subject {

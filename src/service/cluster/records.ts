@@ -1,15 +1,14 @@
-/** Reads and writes cluster records from any node. The operation that uses a record authorizes its own caller. */
+/** Reads and writes cluster records from any node. A change needs the role root. */
 import { ByteWriter } from "../../lib/byte_writer.ts";
 import { ProaError } from "../../lib/errors.ts";
 import type { NodeService } from "../../node/mod.ts";
 import { levelOf, readResult, type RecordChange, writeRecordChanges } from "../../wire/mod.ts";
-import { ownCaller } from "../access/access.ts";
-import { type Call, inCluster, newestRevision, submit } from "../call.ts";
+import { type Call, catchUp, inCluster, submit } from "../call.ts";
 import { agreeOnLevel } from "./level.ts";
 
 /** The records, including every change that was acknowledged before the call. */
 export async function newestRecords(call: Call): Promise<NodeService["records"]> {
-  await newestRevision({ ...inCluster(call), caller: ownCaller });
+  await catchUp(call);
   return call.context.node.records;
 }
 
@@ -19,7 +18,7 @@ export async function changeRecords(call: Call, changes: readonly RecordChange[]
   writeRecordChanges(writer, changes);
   await agreeOnLevel(call, levelOf.records);
   const batch = { kind: "write", consistency: "linearizable", count: 1, body: writer.take() } as const;
-  const { status } = await submit({ ...inCluster(call), caller: ownCaller }, batch, readResult);
+  const { status } = await submit(inCluster(call), batch, readResult);
   if (status === "ok") return true;
   if ((await newestRecords(call)).after(changes) !== "full") return false;
   throw new ProaError("TOO_LARGE", "Cannot store the change: the cluster records are full", {

@@ -1,5 +1,6 @@
 /** Opens a snapshot of a space that this node hosts. */
-import { newestRevision, streamGuard } from "../call.ts";
+import { authorizeAgain, newestRevision, streamGuard } from "../call.ts";
+import { groupZero } from "../group.ts";
 import { operation } from "../operation.ts";
 import type { SnapshotStream } from "./snapshot_streams.ts";
 
@@ -9,8 +10,17 @@ export const openSnapshot = operation<"linearizable" | "stale", SnapshotStream>(
   need: "root",
   audit: () => ({ event: "snapshot" }),
   async run(call, consistency) {
-    if (consistency === "linearizable") await newestRevision(call);
-    const snapshot = await call.context.snapshots.open(call.context.group);
+    const { snapshots, group } = call.context;
+    await newestRevision(call, consistency);
+    const snapshot = await snapshots.open(group);
+    try {
+      // The space may have advanced while the snapshot was opened, and the policy must be at least as new.
+      if (group !== groupZero) await newestRevision(call, "stale");
+      await authorizeAgain(call);
+    } catch (error) {
+      snapshot.close();
+      throw error;
+    }
     snapshot.guard = streamGuard(call, "root");
     return snapshot;
   },

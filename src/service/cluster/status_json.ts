@@ -1,5 +1,7 @@
 /** The JSON form of a node's status, with field names in snake_case. */
+import { isRecord } from "../../lib/json.ts";
 import type { NodeStatus, ReplicaStatus } from "../../node/mod.ts";
+import type { Access } from "../access/access.ts";
 import { groupZero, type ServedGroup } from "../group.ts";
 import type { Router } from "../routing/router.ts";
 
@@ -14,12 +16,27 @@ export function snakeCase(name: string): string {
   return name.replaceAll(/[A-Z]/g, (letter) => `_${letter.toLowerCase()}`);
 }
 
-/** The status of this node in a space. If it does not host the space, its role is `none` and the rest is second-hand. */
-export function spaceStatus({
-  node,
-  group,
-  router,
-}: ServedGroup & { readonly router: Router }): Readonly<Record<string, unknown>> {
+type Json = Readonly<Record<string, unknown>>;
+type StatusSources = ServedGroup & { readonly router: Router; readonly access: Access };
+
+/** The status of this node in a space. A node that has not caught up reports its progress, and nothing about the store. */
+export function spaceStatus(sources: StatusSources): Json {
+  const { node, group, access } = sources;
+  const status: Json = { ...fullStatus(sources), policy_revision: access.rules.revision };
+  if (access.freshness.hasCaughtUp(group)) return status;
+  const progress = Object.entries(status).filter(([name]) => !["revision", "key_count", "state_hash"].includes(name));
+  const { transport } = status;
+  // The fingerprint of the cluster key is a credential, and the policy that protects it may not be applied yet.
+  const hidesKey = node.catchUpOf(groupZero) === "behind" && isRecord(transport);
+  return {
+    ...Object.fromEntries(progress),
+    ...(hidesKey && { transport: { ...transport, key: null } }),
+    catching_up: true,
+  };
+}
+
+/** If this node does not host the space, its role is `none` and the rest is second-hand. */
+function fullStatus({ node, group, router }: StatusSources): Json {
   if (node.hosts(group)) return statusJson({ ...node.status(group), health: node.health.status() });
   const { term, leader, revision, appliedIndex } = router.viewOf(group);
   const voters = node.whereIs(group).filter((host) => node.servers.some(({ id }) => id === host));

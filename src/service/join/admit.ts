@@ -1,4 +1,5 @@
 /** The cluster's side of joining with a token: offers the CA certificate, then assigns an id and signs the host's key. */
+import type { JoinToken } from "../../auth/join_token.ts";
 import { parseJoinToken, proofOf } from "../../auth/join_token.ts";
 import { invalidRequest, ProaError } from "../../lib/errors.ts";
 import { isLoopbackName } from "../../lib/hosts.ts";
@@ -48,7 +49,7 @@ export async function admitHost(call: Call, request: JoinRequest): Promise<JoinG
   if (admitting.has(node)) throw new ProaError("MEMBERSHIP_BUSY", `Cannot ${action} yet: another host is joining`);
   admitting.add(node);
   try {
-    const grant = await addLearner(call, request);
+    const grant = await addLearner(call, request, token);
     auditChange(access.audit, call.caller, {
       event: "join",
       token_id: token.id,
@@ -80,7 +81,8 @@ function checkRequest(node: NodeService, request: JoinRequest): void {
   }
 }
 
-async function addLearner(call: Call, request: JoinRequest): Promise<JoinGrant> {
+/** The join token is the credential. The joining host is no user, so the leader changes the members in its own name. */
+async function addLearner(call: Call, request: JoinRequest, token: JoinToken): Promise<JoinGrant> {
   const { node } = call.context;
   const own = { ...call, caller: ownCaller };
   const peerHost = request.replicate.host ?? (await hostOfCaller(call, request.hostname));
@@ -90,6 +92,7 @@ async function addLearner(call: Call, request: JoinRequest): Promise<JoinGrant> 
     replicate: addressOf(peerHost, request.replicate.port),
     service: addressOf(serviceHost, request.service.port),
   };
+  await checkToken(call, token); // it may have been revoked during the name lookups
   const replaces = await removeFormerMember(own, addresses);
 
   const { cluster, cluster_id: clusterId, members } = node.status(groupZero);

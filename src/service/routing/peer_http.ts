@@ -95,9 +95,9 @@ export class PeerHttp {
     }
   }
 
-  /** Reads JSON from `server` itself, on behalf of this node. Returns null after an error or a timeout. */
-  async get(server: Server, path: string, timeoutMs: number): Promise<unknown> {
-    const headers = { [hopHeader]: hopValues.leader, ...this.options.access.headersFor() };
+  /** Reads JSON from `server` itself, on behalf of `caller` or else of this node. Returns null after an error or a timeout. */
+  async get(server: Server, path: string, timeoutMs: number, caller?: Caller): Promise<unknown> {
+    const headers = { [hopHeader]: hopValues.leader, ...this.options.access.headersFor(caller) };
     try {
       const response = await this.fetch(server, path, {
         method: "GET",

@@ -6,10 +6,9 @@
 import type { Rules } from "../../auth/rules.ts";
 import type { RpcOutcome } from "../../client/rpc/connection.ts";
 import type { Security } from "../../client/security.ts";
-import { ByteReader } from "../../lib/byte_reader.ts";
 import { ByteWriter } from "../../lib/byte_writer.ts";
 import { Deadlines } from "../../lib/deadlines.ts";
-import { CorruptError, ProaError } from "../../lib/errors.ts";
+import { ProaError } from "../../lib/errors.ts";
 import type {
   Clock,
   GroupView,
@@ -23,7 +22,9 @@ import type { GroupId, NodeId } from "../../raft/mod.ts";
 import { areOutdated, type RpcRequest, writeChanges } from "../../wire/mod.ts";
 import type { Access } from "../access/access.ts";
 import { stranger } from "../access/caller.ts";
+import { OutOfServiceError } from "../alarms.ts";
 import {
+  behindError,
   heldError,
   type HeldReason,
   readTimeoutError,
@@ -31,15 +32,15 @@ import {
   responseTooLargeError,
   unknownError,
 } from "../errors.ts";
+import { groupZero } from "../group.ts";
 import type { ServiceLimits } from "../limits.ts";
-import { propose } from "../propose.ts";
+import { Proposer } from "../propose.ts";
 import {
   deliver,
   failed,
   type OnOutcome,
   type ServiceOutcome,
   type ServiceRequest,
-  skipResponse,
   type WatchPoll,
 } from "../request.ts";
 import { LeaderConnections } from "./leader_connections.ts";
@@ -47,7 +48,7 @@ import { PageReports } from "./page_reports.ts";
 import { type ForwardedRequest, type ForwardTarget, misdirected, PeerHttp, type PeerResponse } from "./peer_http.ts";
 import type { PeerLinks } from "./peer_links.ts";
 import { ReadThrottle } from "./read_throttle.ts";
-import { OutOfServiceError } from "../alarms.ts";
+import { isWhole, mayWait, retryReason, tooManyHops } from "./retries.ts";
 
 export interface RouterOptions {
   readonly node: NodeService;
@@ -71,9 +72,10 @@ interface Pending {
   /** The access policy under which the request was authorized. */
   readonly rules: Rules;
   readonly done: (outcome: RouteOutcome) => void;
+  readonly arrivedAt: number;
   readonly deadline: number;
-  /** Whether the request waits for this node, for a leader to appear, or for another node. */
-  phase: "local" | "held" | "forwarded" | "ended";
+  /** What the request waits for: this node, a leader, this node to catch up, or another node. */
+  phase: "local" | "held" | "behind" | "forwarded" | "ended";
   /** Whether a log entry may own the bytes of the request. */
   proposed: boolean;
   heldReason: HeldReason;
@@ -92,6 +94,7 @@ export class Router {
   /** Also carries the requests that this node sends on its own behalf. */
   readonly http: PeerHttp;
   private readonly connections: LeaderConnections;
+  private readonly proposer: Proposer;
   private readonly deadlines: Deadlines<Pending>;
   private readonly stopListening: () => void;
   private readonly pages: PageReports;
@@ -112,6 +115,7 @@ export class Router {
   constructor(private readonly options: RouterOptions) {
     this.http = new PeerHttp(options);
     this.connections = new LeaderConnections(options);
+    this.proposer = new Proposer(options);
     this.pages = new PageReports(options, this.connections);
     this.throttle = new ReadThrottle(options.clock, options.limits.memoryLimitBytes);
     this.deadlines = new Deadlines(options.clock, (pending) => this.onExpired(pending));
@@ -127,6 +131,7 @@ export class Router {
       request,
       rules,
       done,
+      arrivedAt: request.group === groupZero ? 0 : this.options.clock.now(), // only spaces need it
       deadline,
       phase: "local",
       heldReason: noLeader,
@@ -256,13 +261,30 @@ export class Router {
     if (node.health.outOfService !== null) return this.fail(pending, new OutOfServiceError(node.health.outOfService));
     if (access.rules !== pending.rules) return this.end(pending, { kind: "policyChanged" });
     if (!node.hosts(group)) return this.forwardToHost(pending);
+    if (!this.isFreshFor(pending)) return this.holdWhileBehind(pending);
     pending.phase = "local";
     if (request.kind === "read")
       return node.read(group, { queries: body, count, consistency }, (outcome) => this.onRead(pending, outcome));
     const proposal = pending.proposed ? { ...request, inFrame: false } : request;
     pending.proposed = true;
-    const error = propose(this.options, proposal, (outcome) => this.onWritten(pending, outcome));
-    if (error !== null) this.fail(pending, error);
+    const error = this.proposer.propose(proposal, (outcome) => this.onWritten(pending, outcome));
+    if (error === "later") this.holdWhileBehind(pending);
+    else if (error !== null) this.fail(pending, error);
+  }
+
+  /** Whether the policy is new enough to run the request here. A follower only forwards a write. */
+  private isFreshFor({ request: { group, kind, consistency }, arrivedAt }: Pending): boolean {
+    const { node, access } = this.options;
+    const { freshness } = access;
+    if (kind === "read" && consistency === "stale") return freshness.mayRead(group);
+    if (group === groupZero || (kind === "write" && node.view(group).role !== "leader")) return true;
+    return (freshness.hasLeaseAt(arrivedAt) || freshness.isCutOff) && freshness.mayRead(group);
+  }
+
+  /** Unlike {@link hold}, also holds a forwarded request, because it has reached the right node. */
+  private holdWhileBehind(pending: Pending): void {
+    this.options.access.freshness.once(this.retry);
+    this.keep(pending, "behind");
   }
 
   private onWritten(pending: Pending, outcome: WriteOutcome): void {
@@ -276,6 +298,7 @@ export class Router {
   private onRead(pending: Pending, outcome: ReadOutcome): void {
     if (pending.phase !== "local") return; // timed out
     if (outcome.kind !== "answered") this.onRefused(pending, outcome);
+    else if (!this.options.access.freshness.mayRead(pending.request.group)) this.holdWhileBehind(pending);
     else if (!this.throttle.admits(outcome.answers.length))
       this.hold(pending, { kind: "refused", reason: "overloaded" });
     else this.end(pending, { kind: "done", body: outcome.answers, appliedIndex: outcome.appliedIndex });
@@ -286,7 +309,7 @@ export class Router {
     if (error !== undefined) this.fail(pending, error);
     else if (isTooLarge === true) this.fail(pending, responseTooLargeError());
     else if (!mayWait(pending.request, reason)) this.refuse(pending, reason, leader);
-    else if (reason === "notLeader" && leader !== null && leader !== this.options.node.id)
+    else if (reason === "notLeader" && leader !== null && leader !== this.options.node.id && !pending.request.isLocal)
       this.forwardTo(pending, leader);
     else this.hold(pending, { kind: "refused", reason });
   }
@@ -353,10 +376,14 @@ export class Router {
   private hold(pending: Pending, reason: HeldReason): void {
     pending.heldReason = reason;
     const refusal = reason.kind === "refused" ? reason.reason : "noLeader";
+    if (pending.request.hops > 0 && !this.stopping) this.refuse(pending, refusal, null);
+    else this.keep(pending, "held");
+  }
+
+  private keep(pending: Pending, phase: "held" | "behind"): void {
     if (this.stopping) return this.refuse(pending, "stopping", null);
-    if (pending.request.hops > 0) return this.refuse(pending, refusal, null);
     if (!this.count(pending)) return this.refuse(pending, "overloaded", null);
-    pending.phase = "held";
+    pending.phase = phase;
     this.held.add(pending);
     this.cancelRetryTimer ??= this.options.clock.at(this.options.clock.now() + this.options.limits.retryMs, () => {
       this.cancelRetryTimer = null;
@@ -374,18 +401,19 @@ export class Router {
     });
   }
 
-  private retry(): void {
+  private readonly retry = (): void => {
     const held = [...this.held];
     this.held.clear();
     for (const pending of held) {
-      if (pending.phase === "held") this.attempt(pending);
+      if (pending.phase === "held" || pending.phase === "behind") this.attempt(pending);
     }
-  }
+  };
 
   private onExpired(pending: Pending): void {
     const { node } = this.options;
     const { kind, timeoutMs, group } = pending.request;
     if (pending.phase === "held") this.fail(pending, heldError(kind, pending.heldReason, timeoutMs));
+    else if (pending.phase === "behind") this.fail(pending, behindError(kind, { node, group }, timeoutMs));
     else if (kind === "write") this.fail(pending, unknownError({ kind: "timeout", timeoutMs }));
     else {
       const leader = node.hosts(group) ? node.view(group).leader : null;
@@ -414,7 +442,7 @@ export class Router {
   }
 
   private end(pending: Pending, outcome: RouteOutcome): void {
-    if (pending.phase === "held") this.held.delete(pending);
+    if (pending.phase === "held" || pending.phase === "behind") this.held.delete(pending);
     if (pending.counted) {
       this.countedRequests--;
       this.countedBytes -= pending.request.body.length;
@@ -425,48 +453,4 @@ export class Router {
     deliver(pending.done, outcome);
     if (this.pendingCount === 0) this.onDrained?.();
   }
-}
-
-function mayWait({ waitsIfOverloaded }: ServiceRequest, reason: RefusalReason): boolean {
-  return reason === "overloaded" ? waitsIfOverloaded === true : reason !== "stopping" && reason !== "removed";
-}
-
-/** Whether `body` from another node has exactly one result for each command or query. */
-function isWhole({ kind, count }: ServiceRequest, body: Uint8Array): boolean {
-  try {
-    const reader = new ByteReader(body);
-    for (let i = 0; i < count; i++) skipResponse(reader, kind);
-    return reader.remaining === 0;
-  } catch (error) {
-    if (!(error instanceof CorruptError)) throw error;
-    return false;
-  }
-}
-
-/** Why another node or a later attempt may succeed after `error`; null if the error is final. */
-function retryReason(error: ProaError): RefusalReason | null {
-  switch (error.code) {
-    case "NOT_LEADER":
-    case "NO_LEADER":
-    case "TOO_MANY_HOPS":
-    case "STOPPING":
-    case "REMOVED":
-      return "noLeader";
-    case "OVERLOADED":
-      return "overloaded";
-    case "TRANSFERRING":
-      return "transferring";
-    default:
-      return null;
-  }
-}
-
-function tooManyHops(hops: number): ProaError {
-  return new ProaError(
-    "TOO_MANY_HOPS",
-    `Cannot reach the leader: the request was forwarded by ${hops} nodes, and none of them is the leader`,
-    {
-      hint: "a leader was just elected or lost: try again",
-    },
-  );
 }

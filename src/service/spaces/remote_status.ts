@@ -33,7 +33,12 @@ async function listOf(call: Call, host: NodeId): Promise<readonly Json[]> {
   const { context } = call;
   const server = context.node.servers.find(({ id }) => id === host);
   if (server === undefined) return [];
-  const answer = await context.router.http.get(server, "/v1/spaces", Math.min(patienceMs, remainingMs(call) / 2));
+  const answer = await context.router.http.get(
+    server,
+    "/v1/spaces",
+    Math.min(patienceMs, remainingMs(call) / 2),
+    call.caller,
+  );
   const spaces = isRecord(answer) ? answer["spaces"] : null;
   return Array.isArray(spaces) ? spaces.filter(isRecord) : [];
 }

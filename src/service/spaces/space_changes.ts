@@ -14,9 +14,8 @@ import {
   type SpaceChange,
   writeSpaceChange,
 } from "../../wire/mod.ts";
-import { ownCaller } from "../access/access.ts";
 import { spacesEvent } from "../access/audit_events.ts";
-import { type Call, newestRevision, submit } from "../call.ts";
+import { awaitApplied, type Call, catchUp, submit } from "../call.ts";
 import { agreeOnLevel } from "../cluster/level.ts";
 import { awaitFailureDetection } from "../cluster/recent_failures.ts";
 import { groupZero } from "../group.ts";
@@ -52,7 +51,6 @@ export async function createSpace(call: Call, name: string, wishes: SpaceWishes)
 export async function changeSpace(call: Call, name: string, wishes: SpaceWishes): Promise<boolean> {
   const { id } = await newestSpace(call, name, "change");
   const refuse = (why: string, hint?: string): ProaError => invalidRequest(`change the space ${name}`, why, hint);
-  await newestRevision({ ...call, caller: ownCaller }); // with the newest members
   const { quotaBytes } = wishes;
   const voters = wishes.voters === undefined ? undefined : checkedVoters(call, wishes.voters, refuse);
   await awaitFailureDetection(call, voters ?? []);
@@ -80,7 +78,7 @@ async function newestSpace(call: Call, name: string, action: string): Promise<Sp
       "proa cluster members, proa cluster set",
     );
   }
-  await newestRevision({ ...call, caller: ownCaller });
+  await catchUp(call);
   const space = call.context.node.spaces.named(name);
   if (space === null) throw noSuchSpace(name, action);
   return space;
@@ -98,7 +96,7 @@ export function noSuchSpace(name: string, action: string): ProaError {
 
 /** Reads the cluster's voters linearizably. They are the initial voters of a space that specifies none. */
 async function votersOfDefault(call: Call): Promise<readonly NodeId[]> {
-  await newestRevision({ ...call, caller: ownCaller });
+  await catchUp(call);
   return call.context.node.status(groupZero).members.voters;
 }
 
@@ -121,7 +119,7 @@ function checkedVoters(
 /** Resolves once this node has applied the change. */
 async function change(call: Call, name: string, what: SpaceChange): Promise<CommandResult> {
   const result = await writeDirectory(call, { name, what });
-  await newestRevision({ ...call, caller: ownCaller });
+  await awaitApplied(call);
   return result;
 }
 

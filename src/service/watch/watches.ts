@@ -10,7 +10,7 @@ import type { GroupId } from "../../raft/mod.ts";
 import { type ChangesQuery, type ChangesSummary, readChangesSummary, writeChanges } from "../../wire/mod.ts";
 import type { Access } from "../access/access.ts";
 import type { Caller } from "../access/caller.ts";
-import { refusalError } from "../errors.ts";
+import { behindError, refusalError } from "../errors.ts";
 import { nodeTimeoutMs, type ServiceLimits } from "../limits.ts";
 import type { ServiceOutcome } from "../request.ts";
 import { ChangeFeed, type Subscriber } from "./change_feed.ts";
@@ -55,7 +55,7 @@ export class Watches {
       this.read(waiting, true);
     });
     this.feed = new ChangeFeed(clock, {
-      hasChangesAfter: (revision) => node.hosts(group) && node.view(group).revision > revision,
+      hasChangesAfter: (revision) => node.hosts(group) && node.view(group).revision > revision && this.mayRead(),
       read: (query, done) => this.query(query, (outcome) => done(outcome.kind === "answered" ? outcome.answers : null)),
     });
     const stopRevisions = node.onRevision(group, () => this.feed.schedule());
@@ -162,7 +162,7 @@ export class Watches {
   }
 
   private deferWake(): void {
-    if (this.wakeDeferred || this.woken.size === 0) return;
+    if (this.wakeDeferred || this.woken.size === 0 || !this.mayRead()) return;
     this.wakeDeferred = true;
     this.options.clock.defer(() => {
       this.wakeDeferred = false;
@@ -177,6 +177,11 @@ export class Watches {
   private read(waiting: Waiting, last: boolean): void {
     this.woken.delete(waiting);
     advance(waiting, this.feed.unsubscribe(waiting));
+    if (!this.mayRead()) {
+      if (last) this.end(waiting, { kind: "failed", error: behindError("read", this.options, 0) });
+      else this.woken.add(waiting);
+      return;
+    }
     this.query(waiting.query, (outcome) => {
       if (!this.waiting.has(waiting)) return;
       if (outcome.kind !== "answered") {
@@ -190,6 +195,19 @@ export class Watches {
       } else this.goOn(waiting, summary);
     });
   }
+
+  /** False while the replica holds changes that are newer than the policy. Reading resumes when the policy arrives. */
+  private mayRead(): boolean {
+    const { access, group } = this.options;
+    if (access.freshness.mayRead(group)) return true;
+    access.freshness.once(this.resume);
+    return false;
+  }
+
+  private readonly resume = (): void => {
+    this.feed.schedule();
+    this.deferWake();
+  };
 
   private query(query: ChangesQuery, done: (outcome: ReadOutcome) => void): void {
     const writer = new ByteWriter(64);

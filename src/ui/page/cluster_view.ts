@@ -1,6 +1,4 @@
 /** Derives the state of each node and link, and the cluster's health, from a sample. Pure, for testing. */
-import type { LinkFault, NodeReply, NodeStatus, Peer, Sample } from "./shapes.ts";
-import * as texts from "./texts.ts";
 import { type Alarm, stopsNode } from "../../lib/alarms.ts";
 import {
   assess,
@@ -10,6 +8,8 @@ import {
   unavailableText,
   type Verdict,
 } from "../../lib/cluster_health.ts";
+import type { LinkFault, NodeReply, NodeStatus, Peer, Sample } from "./shapes.ts";
+import * as texts from "./texts.ts";
 
 export type NodeState = "leader" | "follower" | "learner" | "candidate" | "stale" | "paused" | "gone" | "removed";
 
@@ -96,7 +96,7 @@ export function viewOf(sample: Sample, silentSince: (id: number) => number | nul
     up,
     health: healthOf(assessment, { nodes, voters, quorum, links, silentSince, at: sample.at }),
     commit: Math.max(0, ...statuses.map(({ commit_index }) => commit_index)),
-    revision: Math.max(0, ...statuses.map(({ revision }) => revision)),
+    revision: Math.max(0, ...statuses.map(({ revision = 0 }) => revision)),
   };
 }
 

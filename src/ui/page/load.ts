@@ -20,11 +20,15 @@ export function loadBetween(before: Sample, now: Sample): Load {
     const pair = earlier === undefined ? null : pairOf({ reply: earlier, at: before.at }, { reply, at: now.at });
     return pair === null ? [] : [pair];
   });
-  const furthest = pairs.toSorted((a, b) => b.to.revision - a.to.revision)[0];
+  const [furthest] = pairs
+    .flatMap(({ from: { revision: from }, to: { revision: to }, ms }) =>
+      from === undefined || to === undefined ? [] : [{ from, to, ms }],
+    )
+    .sort((a, b) => b.to - a.to);
   const leader = pairs.find(({ to }) => to.role === "leader");
   const commits = leader === undefined ? [] : difference(leader.from.load?.commits, leader.to.load?.commits);
   return {
-    puts: furthest === undefined ? null : perSecond(furthest.to.revision - furthest.from.revision, furthest.ms),
+    puts: furthest === undefined ? null : perSecond(furthest.to - furthest.from, furthest.ms),
     gets:
       pairs.length === 0
         ? null

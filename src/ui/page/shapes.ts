@@ -18,8 +18,9 @@ export interface NodeStatus {
   readonly first_index: number;
   readonly last_index: number;
   readonly snapshot_index: number;
-  readonly revision: number;
-  readonly key_count: number;
+  /** Both are absent while the node catches up after its start. */
+  readonly revision?: number;
+  readonly key_count?: number;
   readonly members: Members;
   readonly removed: boolean;
   readonly servers: readonly Server[];

@@ -1,7 +1,8 @@
 /** Settings and versions that differ between nodes. */
 import type { NodeReport } from "../../../../src/client/node_status.ts";
+import { keyOf } from "../../../../src/client/node_status.ts";
 import type { Examination } from "../examination.ts";
-import { nodesText, type Finding, type Severity } from "../finding.ts";
+import { type Finding, nodesText, type Severity } from "../finding.ts";
 import { restartWith } from "../fixes.ts";
 
 interface Shared {
@@ -29,7 +30,7 @@ const shared: readonly Shared[] = [
   {
     check: "keys",
     severity: "critical",
-    of: ({ transport }) => transport.key ?? "none",
+    of: keyOf,
     many: "cluster keys",
     so: "they cannot communicate",
     fix: (found, { id, usual }) =>

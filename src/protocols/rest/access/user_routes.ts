@@ -6,15 +6,8 @@ import { ProaError } from "../../../lib/errors.ts";
 import type { ServerResponse } from "../../../net/http/response.ts";
 import { checkedName } from "../../../service/access/policy_limits.ts";
 import { rangeBody, rightBody, rightOf, roleJson, userJson } from "../../../service/access/rules_json.ts";
-import {
-  changeRules,
-  digestOfPassword,
-  newestRules,
-  readPolicy,
-  readRole,
-  readUser,
-} from "../../../service/access/users.ts";
-import { authorize } from "../../../service/call.ts";
+import { changeRules, digestOfPassword, readPolicy, readRole, readUser } from "../../../service/access/users.ts";
+import { authorize, awaitApplied } from "../../../service/call.ts";
 import type { RulesChange } from "../../../wire/mod.ts";
 import type { Exchange, Handler } from "../request/exchange.ts";
 import { jsonResponse } from "../request/responses.ts";
@@ -86,7 +79,8 @@ export const patchUser: Handler = async (exchange) => {
     ...grant.map((role): RulesChange => ({ kind: "giveRole", name, role })),
   ];
   if (word !== undefined) changes.push({ kind: "setPassword", name, secret: await digestOfPassword(word) });
-  if (changes.length > 0) await changeRules(exchange, changes);
+  if (changes.length === 0) return getUser(exchange);
+  await changeRules(exchange, changes);
   return answerUser(exchange, name);
 };
 
@@ -152,8 +146,10 @@ async function findSpaces(
   for (const { space } of rights) if (space !== undefined) await context.spaces.find(space);
 }
 
+/** The result of a permitted change. The caller is not authorized again, because the change may have ended its login. */
 async function answerUser(exchange: Exchange, name: string): Promise<ServerResponse> {
-  const user = (await newestRules(exchange)).users.get(name);
+  await awaitApplied(exchange);
+  const user = exchange.context.access.rules.users.get(name);
   if (user === undefined) throw notFound("user", name);
   return jsonResponse(exchange.context, { status: 200 }, userJson(user));
 }

@@ -5,7 +5,7 @@
 import { ProaError } from "../../../lib/errors.ts";
 import type { ServerResponse } from "../../../net/http/response.ts";
 import { deny } from "../../../service/call.ts";
-import { type Exchange, forRoot, type Handler, type Route } from "../request/exchange.ts";
+import { type Exchange, forRoot, type Handler, probe, type Route } from "../request/exchange.ts";
 import { jsonResponse } from "../request/responses.ts";
 import { parseQuery } from "../request/target.ts";
 
@@ -37,7 +37,8 @@ export function faultRoute(orders: FaultOrders): Route {
   return {
     path: faultsPath,
     matches: (path) => path === faultsPath,
-    methods: { GET: forRoot(getFaults), POST: forRoot(postFaults) },
+    // A fault may be what keeps the node from catching up. The secret protects the route meanwhile.
+    methods: { GET: probe(forRoot(getFaults)), POST: probe(forRoot(postFaults)) },
   };
 }
 

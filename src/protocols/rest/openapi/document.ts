@@ -1,9 +1,9 @@
 /** Builds the OpenAPI document of the service port from the routes and their descriptions in operations.ts. */
 import { z } from "zod";
+import { spaceNameForm } from "../../../lib/space_name.ts";
 import type { Served } from "../request/exchange.ts";
 import { statusOfCode } from "../request/http_errors.ts";
 import { pathInSpaces } from "../spaces/in_space.ts";
-import { spaceNameForm } from "../../../lib/space_name.ts";
 import { type Content, type OperationDoc, operationDocs, type Parameter } from "./operations.ts";
 import { errorBody } from "./schemas.ts";
 
@@ -22,7 +22,7 @@ const errorRef = "#/components/schemas/Error";
 /** The properties of a route that the document needs. */
 export interface DocumentedRoute {
   readonly path: string;
-  readonly methods: Readonly<Record<string, Pick<Served, "needs">>>;
+  readonly methods: Readonly<Record<string, Pick<Served, "needs" | "early">>>;
   /** Whether its writes accept an `Idempotency-Key`. */
   readonly takesId?: true;
   /** Whether the route also exists under `/v1/spaces/{space}`. */
@@ -63,6 +63,7 @@ const securitySchemes = {
 const description =
   "The service port of a node. Any node accepts any request. Every response carries X-Proa-Node, X-Proa-Term, " +
   "X-Proa-Leader, X-Proa-Revision and X-Proa-Applied for the space in the path, or else for the default space. " +
+  "A node that is still catching up after its start omits X-Proa-Revision. " +
   "Every GET route also supports HEAD. An unknown path returns 404 and an unsupported method 405, each with an " +
   "error body.";
 
@@ -108,9 +109,10 @@ function operation(route: DocumentedRoute, method: string, doc: OperationDoc): J
   const isInSpace = route.path.startsWith("/v1/spaces/{space}/");
   const ofSpace = isInSpace ? [noSpace, ...(method === "PUT" || method === "POST" ? [full] : [])] : [];
   const needsUser = route.methods[method]?.needs !== "nothing";
-  const errors = [...new Set([...doc.errors, ...ofSpace, forbidden, ...(needsUser ? [unauthorized] : [])])].map(
-    (status) => [status, { description: codesOf(status), ...contentOf({ kind: "json", shape: errorBody }) }],
-  );
+  const whileBehind = route.methods[method]?.early === "always" ? [] : [503];
+  const errors = [
+    ...new Set([...doc.errors, ...ofSpace, ...whileBehind, forbidden, ...(needsUser ? [unauthorized] : [])]),
+  ].map((status) => [status, { description: codesOf(status), ...contentOf({ kind: "json", shape: errorBody }) }]);
   return {
     summary: doc.summary,
     ...(needsUser && { security: [{ basic: [] }, { token: [] }] }),

@@ -3,13 +3,13 @@
  * or schema if it has one. test/api/openapi_test.ts checks the others against real responses.
  */
 import { z } from "zod";
+import { fieldsOfOp as fieldsOfBatchOp } from "../../../client/keys/batch_operations.ts";
+import { alarmKinds } from "../../../lib/alarms.ts";
 import { backupStatusShape } from "../../../service/backup/schedule.ts";
 import { backupSettingsShape } from "../../../service/backup/settings.ts";
-import { fieldsOfOp as fieldsOfBatchOp } from "../../../client/keys/batch_operations.ts";
 import { settingBounds, settingNames } from "../../../wire/mod.ts";
 import { fieldsOfComparison, fieldsOfOp as fieldsOfTxnOp } from "../keys/txn_json.ts";
 import { statusOfCode } from "../request/http_errors.ts";
-import { alarmKinds } from "../../../lib/alarms.ts";
 
 const number = z.int().nonnegative();
 const ids = z.array(z.int().positive());
@@ -244,15 +244,20 @@ export const status = z.object({
   last_index: number,
   terms: z.array(z.object({ index: number, term: number })).describe("where the last terms of the log begin"),
   snapshot_index: number,
-  revision: number,
-  key_count: number,
+  revision: number.optional(),
+  key_count: number.optional(),
+  policy_revision: number.describe("the revision of the users and roles that this node has applied"),
+  catching_up: z.literal(true).optional().describe("the node has not caught up since its start, and omits the store"),
   health: z
     .object({
       alarms: z.array(z.object({ kind: z.enum(alarmKinds), node: number, message: text })),
       unavailable_spaces: z.array(text),
     })
     .optional(),
-  state_hash: z.string().regex(/^([0-9a-f]{16})?$/),
+  state_hash: z
+    .string()
+    .regex(/^([0-9a-f]{16})?$/)
+    .optional(),
   members: z.object(membership),
   removed: z.boolean(),
   unreadable: text.nullable(),

@@ -38,12 +38,20 @@ export type Handler = (exchange: Exchange) => ServerResponse | Promise<ServerRes
 export interface Served {
   readonly needs: Need;
   readonly handler: Handler;
+  /**
+   * Set if the method does not wait until the node has caught up. `always` is for probes and for the node's own progress.
+   * `founding` is for diagnostics, which must also work in a cluster that has never formed.
+   */
+  readonly early?: "always" | "founding";
 }
 
 export const forAnybody = (handler: Handler): Served => ({ needs: "nothing", handler });
 export const forUsers = (handler: Handler): Served => ({ needs: "user", handler });
 export const forKeys = (handler: Handler): Served => ({ needs: "keys", handler });
 export const forRoot = (handler: Handler): Served => ({ needs: "root", handler });
+
+export const probe = (served: Served): Served => ({ ...served, early: "always" });
+export const diagnostic = (served: Served): Served => ({ ...served, early: "founding" });
 
 /** The timeout of the request, from `X-Proa-Timeout-Ms`. */
 export function timeoutOf(headers: RequestHeaders, limits: ServiceLimits): number {

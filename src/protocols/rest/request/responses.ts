@@ -19,13 +19,14 @@ export function viewHeaders({ node, group, router }: Responder): ResponseHeaders
   const view = node.hosts(group) ? node.view(group) : router?.viewOf(group);
   if (view === undefined) return name;
   const { term, leader, revision, appliedIndex } = view;
-  return {
+  const headers: Record<string, string> = {
     ...name,
     "x-proa-term": String(term),
     "x-proa-leader": leader === null ? "" : String(leader),
-    "x-proa-revision": String(revision),
     "x-proa-applied": String(appliedIndex),
   };
+  if (!node.hosts(group) || node.catchUpOf(group) === "current") headers["x-proa-revision"] = String(revision);
+  return headers;
 }
 
 export interface Answer {

@@ -4,6 +4,8 @@ import { pathInSpace, spaceInPath } from "../../../client/space_path.ts";
 import { ProaError } from "../../../lib/errors.ts";
 import type { ServerResponse } from "../../../net/http/response.ts";
 import { authorize } from "../../../service/call.ts";
+import { behindError } from "../../../service/errors.ts";
+import { groupZero } from "../../../service/group.ts";
 import { misdirected } from "../../../service/routing/peer_http.ts";
 import type { NamedSpace } from "../../../service/spaces/served_spaces.ts";
 import type { Exchange, Route } from "../request/exchange.ts";
@@ -49,9 +51,11 @@ export async function answerInSpace(
 
 /** Throws NO_SPACE if the space does not exist. Only authenticated users get the list of spaces in that error. */
 async function spaceNamed(exchange: Exchange, name: string): Promise<NamedSpace> {
-  const { spaces } = exchange.context;
+  const { spaces, access } = exchange.context;
   const known = spaces.named(name);
   if (known !== null) return known;
+  if (!access.freshness.hasCaughtUp(groupZero)) throw behindError("other", exchange.context, 0); // only probes get here
+  await access.catchUp(); // the space may have just been created
   await authorize(exchange, "user");
-  return spaces.find(name);
+  return spaces.named(name) ?? Promise.reject(spaces.unknown(name));
 }

@@ -3,8 +3,7 @@ import { z } from "zod";
 import { utf8Text } from "../../../client/keys/key_text.ts";
 import { invalidRequest } from "../../../lib/errors.ts";
 import type { ServerResponse } from "../../../net/http/response.ts";
-import { ownCaller } from "../../../service/access/access.ts";
-import { newestRevision } from "../../../service/call.ts";
+import { catchUp } from "../../../service/call.ts";
 import { groupZero } from "../../../service/group.ts";
 import { toldByHosts } from "../../../service/spaces/remote_status.ts";
 import { changeSpace, createSpace, noSuchSpace, removeSpace } from "../../../service/spaces/space_changes.ts";
@@ -32,8 +31,7 @@ export const isSpacePath = (path: string): boolean =>
 
 export const getSpaces: Handler = async (exchange) => {
   const query = parseQuery(exchange.target.query, ["consistency"]);
-  if (choiceParameter(query, "consistency", ["linearizable", "stale"]) !== "stale")
-    await newestRevision({ ...exchange, caller: ownCaller });
+  if (choiceParameter(query, "consistency", ["linearizable", "stale"]) !== "stale") await catchUp(exchange);
   const { context } = exchange;
   const byName = context.node.spaces.list.toSorted((a, b) => (a.name < b.name ? -1 : 1));
   const spaces = await shown(exchange, [ofCluster, ...byName]);
@@ -49,7 +47,7 @@ export const postSpaces: Handler = async (exchange) => {
 
 export const getSpace: Handler = async (exchange) => {
   parseQuery(exchange.target.query, []);
-  await newestRevision({ ...exchange, caller: ownCaller });
+  await catchUp(exchange);
   return answerSpace(exchange, nameIn(exchange));
 };
 
@@ -75,11 +73,11 @@ const ofCluster: Space = { id: groupZero, name: defaultSpace, founders: [], vote
 
 /** This node's view of a space. For a space that it does not host, only the directory entry is known. */
 function spaceJson(
-  { context: { node } }: Exchange,
+  { context: { node, access } }: Exchange,
   { id, name, founders, voters: wanted, quotaBytes }: Space,
 ): Readonly<Record<string, unknown>> {
   const common = { name, id, quota_bytes: quotaBytes === 0 ? null : quotaBytes, wanted_voters: wanted };
-  if (!node.hosts(id))
+  if (!node.hosts(id) || !access.freshness.mayRead(id))
     return { ...common, voters: wanted ?? founders, leader: null, term: null, revision: null, keys: null, bytes: null };
   const { members, leader, term, revision, key_count: keys } = node.status(id);
   return { ...common, voters: members.voters, leader, term, revision, keys, bytes: node.view(id).bytes };
@@ -90,10 +88,10 @@ async function shown(
   exchange: Exchange,
   spaces: readonly Space[],
 ): Promise<readonly Readonly<Record<string, unknown>>[]> {
-  const { node } = exchange.context;
+  const { node, access } = exchange.context;
   const told = await toldByHosts(
     exchange,
-    spaces.filter(({ id }) => !node.hosts(id)),
+    spaces.filter(({ id }) => !node.hosts(id) || !access.freshness.mayRead(id)),
   );
   return spaces.map((space) => told.get(space.id) ?? spaceJson(exchange, space));
 }

@@ -1,0 +1,89 @@
+/** Holds the calls of the etcd port until this node has caught up. Only probes are served before that. */
+import type { ServerResponse } from "../../net/http/response.ts";
+import type { ServerRequest } from "../../net/http/types.ts";
+import type { CallHead, GrpcMethod, GrpcStatus } from "../../net/http2/mod.ts";
+import type { GroupId } from "../../raft/mod.ts";
+import { holdUntilCaughtUp } from "../../service/access/startup_gate.ts";
+import type { ServiceContext } from "../../service/context.ts";
+import { groupZero } from "../../service/group.ts";
+import { etcdError, statusOfError } from "./errors.ts";
+import { errorAnswer } from "./json_gateway.ts";
+import { refusedStream } from "./rpc.ts";
+import { requestTimeoutMs } from "./store_access.ts";
+
+export class StartupGate {
+  constructor(
+    private readonly service: ServiceContext,
+    private readonly groupOf: (call: CallHead) => GroupId | null,
+  ) {}
+
+  /** Wraps the gRPC method at `path`. The client and the space of a call are resolved only after the wait. */
+  method(path: string, method: GrpcMethod): GrpcMethod {
+    if (path.startsWith("/grpc.health.")) return method;
+    if (method.kind === "unary")
+      return {
+        kind: "unary",
+        call: (message, call) => {
+          if (this.isOpenFor(call)) return method.call(message, call);
+          const kept = new Uint8Array(message);
+          let cancel: (() => void) | undefined;
+          const stopWaiting = this.hold(call, kept.length, (status) => {
+            if (status === null) cancel = method.call(kept, call);
+            else call.end(status);
+          });
+          return () => {
+            stopWaiting();
+            cancel?.();
+          };
+        },
+      };
+    return {
+      kind: "stream",
+      open: (call) => {
+        if (this.isOpenFor(call)) return method.open(call);
+        let receiver: ReturnType<typeof method.open> = refusedStream;
+        call.pause();
+        const stopWaiting = this.hold(call, 0, (status) => {
+          if (status === null) receiver = method.open(call);
+          else call.end(status);
+          call.resume();
+        });
+        return {
+          message: (bytes) => receiver.message(bytes),
+          ended: () => receiver.ended(),
+          drained: () => receiver.drained?.(),
+          cancelled() {
+            stopWaiting();
+            receiver.cancelled();
+          },
+        };
+      },
+    };
+  }
+
+  /** Holds an HTTP request before its body is read. Resolves with the error response if the node does not catch up in time. */
+  async request({ headers, client }: ServerRequest, path: string): Promise<ServerResponse | null> {
+    const call = { client, metadata: (name: string) => headers.get(name) ?? headers.get(`grpc-metadata-${name}`) };
+    const isGated = path === "/metrics" ? this.service.node.catchUpOf(groupZero) === "behind" : path.startsWith("/v3");
+    if (!isGated || this.isOpenFor(call)) return null;
+    const status = await new Promise<GrpcStatus | null>((resolve) => this.hold(call, 0, resolve));
+    return status && errorAnswer(status);
+  }
+
+  private isOpenFor(call: CallHead): boolean {
+    return this.service.access.freshness.hasCaughtUp(this.groupOf(call) ?? groupZero);
+  }
+
+  private hold(call: CallHead, bytes: number, done: (status: GrpcStatus | null) => void): () => void {
+    const { service } = this;
+    const failsFast = call.metadata("hasleader") === "true" && service.node.view(groupZero).leader === null;
+    const held = {
+      kind: "other",
+      groupOf: () => this.groupOf(call),
+      timeoutMs: requestTimeoutMs,
+      bytes,
+      failsFast,
+    } as const;
+    return holdUntilCaughtUp(service, held, (error) => done(error && (statusOfError(error) ?? etcdError("noLeader"))));
+  }
+}

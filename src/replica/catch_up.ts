@@ -1,0 +1,43 @@
+/** Decides when a replica that has just started holds a state that it may serve. */
+import { type Index, membersOf, type Message, type RaftState } from "../raft/mod.ts";
+
+/**
+ * - `founding`: a founding member that no leader has contacted. The group may not have formed yet.
+ * - `behind`: the replica is replaying its log, or is new and is still receiving the log.
+ * - `current`: the replica has caught up once. It may lag again later.
+ */
+export type CatchUpState = "founding" | "behind" | "current";
+
+export class CatchUp {
+  /** Whether the log at startup did not prove that this replica is a member. Only a leader can then tell how far it is. */
+  private readonly isNew: boolean;
+  /** The commit index at startup, or for a new replica the first commit index that a leader reports. */
+  private target: Index | null;
+  private isDone = false;
+
+  constructor(private readonly raft: Readonly<RaftState>) {
+    const { log, id, isRemoved, committedMembership } = raft;
+    this.isNew = !isRemoved && (log.commitIndex === 0 || !membersOf(committedMembership).includes(id));
+    this.target = this.isNew ? null : log.commitIndex;
+  }
+
+  get state(): CatchUpState {
+    if (this.isDone) return "current";
+    const { log, leader, isVoter } = this.raft;
+    return log.lastIndex === 0 && leader === null && isVoter ? "founding" : "behind";
+  }
+
+  onMessage(message: Message): void {
+    if (this.target === null && message.kind === "AppendEntries") this.target = message.commitIndex;
+  }
+
+  /** Returns true once: when `appliedIndex` makes the replica current. */
+  onApplied(appliedIndex: Index): boolean {
+    if (this.isDone || appliedIndex < (this.target ?? 1)) return false;
+    const { log, term, id } = this.raft;
+    // A new leader's commit index is complete only from its first own entry (§8).
+    this.isDone =
+      !this.isNew || (log.termAt(appliedIndex) === term && membersOf(log.memberships.at(appliedIndex)).includes(id));
+    return this.isDone;
+  }
+}

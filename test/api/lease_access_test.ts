@@ -1,0 +1,94 @@
+/** Who may attach keys to a lease, renew it and revoke it, in `default` and in another space. */
+import { expect, test } from "bun:test";
+import { writeLease, writeOnce, writeTxn } from "../../src/wire/mod.ts";
+import { allow, type Encode, encoded, groups, PolicyCluster, put, rules } from "./policy_cluster.ts";
+
+const lease = 2 ** 40;
+const grant =
+  (id: number): Encode =>
+  (writer) =>
+    writeLease(writer, { kind: "grant", id, ttlMs: 600_000 });
+const renew =
+  (id: number): Encode =>
+  (writer) =>
+    writeLease(writer, { kind: "renew", id });
+const revoke =
+  (id: number): Encode =>
+  (writer) =>
+    writeLease(writer, { kind: "revoke", id });
+const once =
+  (...commands: Encode[]): Encode =>
+  (writer) =>
+    writeOnce(writer, { born: 1, session: "s", seq: 1, commands: encoded(...commands) });
+
+for (const [space, group] of Object.entries(groups)) {
+  const start = () => {
+    const cluster = new PolicyCluster();
+    const write = (user: string, ...commands: Encode[]) => cluster.endOf(cluster.writeAs(user, group, ...commands));
+    return { cluster, write };
+  };
+
+  test(`a user cannot attach a key to a lease with keys of another user in ${space}`, async () => {
+    const { write } = start();
+    expect(await write("ada", grant(lease), put("ada/lock", { lease }))).toBe("ok,ok");
+    const capture = put("bob/x", { lease });
+    const inElse: Encode = (writer) => writeTxn(writer, { compare: [], then: encoded(), else: encoded(capture) });
+    for (const command of [capture, inElse, once(capture)]) expect(await write("bob", command)).toBe("FORBIDDEN");
+    expect(await write("bob", renew(lease), revoke(lease))).toBe("forbidden,forbidden");
+    expect(await write("ada", put("ada/more", { lease }), renew(lease), revoke(lease))).toBe("ok,ok,ok");
+    expect(await write("bob", capture)).toBe("leaseNotFound");
+  });
+
+  test(`a user cannot capture a lease while its first key is in flight in ${space}`, async () => {
+    const { cluster, write } = start();
+    await write("ada", grant(lease));
+    // The store gives the lease of this put the next number.
+    for (const [id, first] of [
+      [lease, put("ada/a", { lease })],
+      [2, put("ada/b", { ttlMs: 60_000 })],
+    ] as const) {
+      const own = cluster.writeAs("ada", group, first);
+      const capture = cluster.writeAs("bob", group, put("bob/x", { lease: id }));
+      expect([await cluster.endOf(own), await cluster.endOf(capture)]).toEqual(["ok", "FORBIDDEN"]);
+    }
+  });
+
+  test(`a user cannot revoke a lease while another user's key is in flight in ${space}`, async () => {
+    const { cluster, write } = start();
+    await write("ada", grant(lease));
+    cluster.writeAs("ada", group, put("ada/a", { lease }));
+    expect(await write("bob", revoke(lease))).toBe("forbidden");
+  });
+
+  test(`a lease that root shares can be renewed and its own key rewritten, but not revoked, in ${space}`, async () => {
+    const { write } = start();
+    await write(
+      "root",
+      grant(lease),
+      put("ada/a", { lease }),
+      put("bob/a", { lease }),
+      grant(7),
+      put("bob/b", { lease: 7 }),
+    );
+    expect(await write("bob", put("bob/a", { lease }), renew(lease))).toBe("ok,ok");
+    expect(await write("bob", once(revoke(lease), revoke(7), put("bob/c")))).toBe("forbidden,ok,ok");
+  });
+
+  test(`the entry of a renewal does not grow with the permissions of its user in ${space}`, async () => {
+    const { cluster, write } = start();
+    await write("ada", grant(lease), put("ada/a", { lease }));
+    const entryBytes = async (user: string): Promise<number> => {
+      await write(user, renew(lease));
+      const { log } = cluster.leader(group).inspect(group);
+      return log.entries({ from: log.lastIndex, to: log.lastIndex, bytesMax: Infinity })[0]?.payload.length ?? NaN;
+    };
+    const before = [await entryBytes("ada"), await entryBytes("bob")];
+    const more = ["ada", "bob"].flatMap((user) =>
+      Array.from({ length: 200 }, (_, at) => allow(user, `${user}-${at}/`)).flat(),
+    );
+    await cluster.endOf(cluster.writeAs("root", 0, rules(...more)));
+    cluster.advance(100);
+    expect([await entryBytes("ada"), await entryBytes("bob")]).toEqual(before);
+    expect(Math.max(...before)).toBeLessThan(64);
+  });
+}

@@ -1,0 +1,67 @@
+/** A connection that is already open follows every change of the authentication switch. */
+import { expect, test } from "bun:test";
+import { RpcConnection, type RpcOutcome } from "../../src/client/rpc/connection.ts";
+import { assert } from "../../src/lib/assert.ts";
+import { systemClock } from "../../src/runtime/system_clock.ts";
+import { Access } from "../../src/service/access/access.ts";
+import { Caller } from "../../src/service/access/caller.ts";
+import { defaultServiceLimits } from "../../src/service/limits.ts";
+import { keyBytes, writeGet } from "../../src/wire/mod.ts";
+import { encoded, PolicyCluster, rules } from "./policy_cluster.ts";
+import { withCluster } from "./service_cluster.ts";
+import { basic, enableUsers, send } from "./users.ts";
+
+const body = encoded((writer) => writeGet(writer, keyBytes("app/a")));
+
+function rootToken(access: Access): string {
+  const root = access.rules.users.get("root");
+  assert(root !== undefined, "there is no user root");
+  return `Bearer ${access.tokenOf(root, 60_000)}`;
+}
+
+test("a token ends on an open connection when authentication is disabled and enabled again", () =>
+  withCluster(1, async (cluster) => {
+    await enableUsers(cluster);
+    const { url, service } = cluster.one;
+    const authorization = rootToken(service.context.access);
+    const connection = new RpcConnection({
+      endpoint: `127.0.0.1:${service.port}`,
+      timers: systemClock,
+      connectTimeoutMs: 5000,
+      authorization,
+    });
+    const request = { kind: "read", consistency: "stale", hops: 0, group: 0, timeoutMs: 5000, count: 1, body } as const;
+    const read = () => new Promise<RpcOutcome>((resolve) => connection.request(request, resolve));
+    expect((await read()).kind).toBe("done");
+    for (const enabled of [false, true])
+      expect((await send(url, "POST /v1/auth", { headers: basic("root"), body: { enabled } })).status).toBe(200);
+    expect(await read()).toMatchObject({ kind: "refused", error: { code: "UNAUTHORIZED" } });
+    connection.close();
+  }));
+
+test("a client without a certificate loses access when users are disabled in a cluster with its own CA", async () => {
+  const cluster = new PolicyCluster();
+  const { clock } = cluster;
+  const access = new Access({
+    node: cluster.node(1),
+    clock,
+    limits: defaultServiceLimits,
+    needsCertificateWithoutUsers: true,
+  });
+  const authorization = rootToken(access);
+  const bare = new Caller("10.0.0.1", { authorization, commonName: null, lacksCertificate: true });
+  const certified = new Caller("10.0.0.1", { authorization: null, commonName: "root" });
+  const query = { kind: "get", key: keyBytes("a"), revision: null } as const;
+  const problems = (caller: Caller) =>
+    [
+      access.problemWith(caller, "read", body),
+      access.problemWithQuery(caller, query),
+      access.problemWithNeed(caller, "user"),
+    ].map((problem) => problem?.code ?? null);
+  expect(problems(bare)).toEqual([null, null, null]);
+  await cluster.endOf(cluster.writeAs("root", 0, rules({ kind: "disable" })));
+  // A frame that claims to be forwarded is judged by its connection as well.
+  for (const caller of [bare, access.callerOfProof(null, bare)])
+    expect(new Set(problems(caller))).toEqual(new Set(["UNAUTHORIZED"]));
+  expect(problems(certified)).toEqual([null, null, null]);
+});
