@@ -1,17 +1,22 @@
-/** Three complete nodes in this process, with audit logs and etcd ports. Nodes 1 and 2 host the space `team`. */
+/** Three complete nodes in this process, with audit logs and etcd ports. By default nodes 1 and 2 host the space `team`. */
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { ByteWriter } from "../../src/lib/byte_writer.ts";
 import type { Disposals } from "../../src/lib/disposals.ts";
 import { silentLogger } from "../../src/lib/logger.ts";
+import { secretIn, writeFaults } from "../../src/local/fault_files.ts";
 import { parseServers } from "../../src/local/server_list.ts";
-import { defaultLimits, type NodeService } from "../../src/node/mod.ts";
+import type { Node } from "../../src/node/mod.ts";
+import { defaultLimits } from "../../src/node/mod.ts";
 import { bunRuntime } from "../../src/runtime/bun.ts";
 import { startNode } from "../../src/server/start_node.ts";
+import { writeRules } from "../../src/wire/mod.ts";
 import { freePorts } from "../helpers/free_port.ts";
 import { until } from "../helpers/until.ts";
 import { localNode, TestAuthority } from "../tls/certificates.ts";
 import type { Target } from "./client.ts";
+import { request } from "./client.ts";
 import type { Setup } from "./matrix.ts";
 import { rest } from "./rest_client.ts";
 
@@ -21,9 +26,8 @@ export const nodeIds = [1, 2, 3];
 export type AuditLine = Readonly<Record<string, unknown>>;
 
 export class ConformanceCluster {
-  private readonly directory = mkdtempSync(join(tmpdir(), "proa-test-"));
-  private readonly nodes: NodeService[] = [];
-  private readonly running: Disposals[] = [];
+  readonly directory = mkdtempSync(join(tmpdir(), "proa-test-"));
+  private readonly running = new Map<number, { readonly node: Node; readonly stop: Disposals }>();
   private hasUsers = false;
 
   private constructor(
@@ -32,11 +36,17 @@ export class ConformanceCluster {
   ) {}
 
   /** The user `ada` may read and write `app/` in both spaces. */
-  static async start(transport: Setup["transport"]): Promise<ConformanceCluster> {
-    const cluster = new ConformanceCluster(await freePorts(9), transport === "TLS" ? await TestAuthority.make() : null);
+  static async start(
+    transport: Setup["transport"],
+    teamVoters: readonly number[] = [1, 2],
+  ): Promise<ConformanceCluster> {
+    const cluster = new ConformanceCluster(
+      await freePorts(12),
+      transport === "TLS" ? await TestAuthority.make() : null,
+    );
     for (const id of nodeIds) await cluster.startNode(id);
     await cluster.nodeFor({ space: "default", entry: "leader" });
-    await cluster.asRoot(1, "POST /v1/spaces", { name: "team", voters: [1, 2], quota_bytes: quotaBytes });
+    await cluster.asRoot(1, "POST /v1/spaces", { name: "team", voters: teamVoters, quota_bytes: quotaBytes });
     const rights = ["default", "team"].map((space) => ({ space, access: "readwrite", prefix: "app/" }));
     await cluster.asRoot(1, "POST /v1/roles", { name: "app", rights });
     for (const [name, role] of [
@@ -45,6 +55,86 @@ export class ConformanceCluster {
     ])
       await cluster.asRoot(1, "POST /v1/users", { name, password: name, roles: [role] });
     return cluster;
+  }
+
+  /** The group of the space `team`. */
+  get team(): number {
+    return this.node(1).spaces.named("team")?.id ?? 0;
+  }
+
+  has(id: number): boolean {
+    return this.running.has(id);
+  }
+
+  node(id: number): Node {
+    const running = this.running.get(id);
+    if (running === undefined) throw new Error(`node ${id} is not running`);
+    return running.node;
+  }
+
+  dataOf(id: number): string {
+    return join(this.directory, `data${id}`);
+  }
+
+  /** Stalls or resumes the application of committed entries of `default`. The node still replicates them. */
+  setApplying(id: number, isApplying: boolean): void {
+    setApplying(this.node(id), isApplying);
+  }
+
+  /** Cuts node 3 off from `peers`, and heals all other links. */
+  async cut(peers: readonly number[]): Promise<void> {
+    const faults = join(this.directory, "faults");
+    const trouble = { cut: true, delayMs: 0, jitterMs: 0, drop: 0 };
+    writeFaults(
+      faults,
+      peers.flatMap((id) => [
+        { from: 3, to: id, ...trouble },
+        { from: id, to: 3, ...trouble },
+      ]),
+    );
+    const headers = { "x-proa-secret": secretIn(faults), authorization: `Basic ${btoa("root:root")}` };
+    for (const id of nodeIds) {
+      const target = await this.target(id, "default", "no users", "");
+      const response = await request(target, target.port, "/v1/faults", { method: "POST", headers });
+      if (!response.ok) throw new Error(await response.text());
+    }
+  }
+
+  async elect(id: number, space: string): Promise<void> {
+    const group = space === "team" ? this.team : 0;
+    await until(`node ${id} leads ${space}`, async () => {
+      if (this.node(id).hosts(group) && this.node(id).view(group).role === "leader")
+        return this.node(id).view(group).ready;
+      await this.asRoot(1, `POST /v1/spaces/${space}/leader/transfer`, { to: id }).catch(() => null);
+      return false;
+    });
+  }
+
+  /** Adds a running node as a learner. */
+  async add(id: number): Promise<void> {
+    const [replicate, service] = [0, 1].map((which) => `127.0.0.1:${this.port(id, which)}`);
+    await this.asRoot(1, "POST /v1/members", { add: { id, replicate, service } });
+  }
+
+  /** Waits until the nodes have applied the same entries. */
+  async settle(ids: readonly number[] = [...this.running.keys()]): Promise<void> {
+    await until("all nodes have applied the log", async () =>
+      [0, this.team].every((group) => {
+        const statuses = ids
+          .map((id) => this.node(id))
+          .filter((node) => node.hosts(group))
+          .map((node) => node.status(group));
+        return statuses.every(({ applied_index }) => statuses.every(({ last_index }) => applied_index === last_index));
+      }),
+    );
+  }
+
+  /** Proposes the change on node 1, without the check of all members that `auth enable` makes first. */
+  async enableUsersAtOnce(): Promise<void> {
+    const writer = new ByteWriter();
+    writeRules(writer, [{ kind: "enable", secret: crypto.getRandomValues(new Uint8Array(32)) }]);
+    await new Promise((resolve) => this.node(1).write(0, { commands: writer.take(), count: 1 }, resolve));
+    this.hasUsers = true;
   }
 
   async enforceUsers(enabled: boolean): Promise<void> {
@@ -94,26 +184,41 @@ export class ConformanceCluster {
   }
 
   async stop(): Promise<void> {
-    await Promise.all(this.running.map((node) => node[Symbol.asyncDispose]()));
+    await Promise.all([...this.running.keys()].map((id) => this.stopNode(id)));
     rmSync(this.directory, { recursive: true, force: true });
   }
 
-  private port(id: number, which: 0 | 1 | 2): number {
+  async stopNode(id: number): Promise<void> {
+    const running = this.running.get(id);
+    this.running.delete(id);
+    await running?.stop[Symbol.asyncDispose]();
+  }
+
+  private get nodes(): readonly Node[] {
+    return [...this.running.values()].map(({ node }) => node);
+  }
+
+  private port(id: number, which: number): number {
     return this.ports[3 * (id - 1) + which] ?? 0;
   }
 
-  private async startNode(id: number): Promise<void> {
+  /** Node 4 joins the cluster, and waits until it is added. */
+  async startNode(id: number, { isApplying = true } = {}): Promise<void> {
     const path = (name: string): string => join(this.directory, `${name}${id}`);
     const material = await this.authority?.issue("node", { ...localNode, commonName: `node ${id}` });
     for (const name of ["ca", "cert", "key"] as const)
       writeFileSync(path(name), material?.[name] ?? "", { mode: 0o600 });
-    const servers = nodeIds.map((one) => `${one},127.0.0.1:${this.port(one, 0)},127.0.0.1:${this.port(one, 1)}`);
-    const node = await startNode(
+    const isJoining = !nodeIds.includes(id);
+    const servers = (isJoining ? [id] : nodeIds).map(
+      (one) => `${one},127.0.0.1:${this.port(one, 0)},127.0.0.1:${this.port(one, 1)}`,
+    );
+    const started = Promise.withResolvers<Node>();
+    const stop = await startNode(
       {
         id,
         servers: parseServers(servers.join(";")),
         observers: [],
-        join: null,
+        join: isJoining ? { clusterId: this.node(1).status(0).cluster_id, servers: this.node(1).servers } : null,
         data: path("data"),
         cluster: "test",
         version: "0.0.0",
@@ -131,10 +236,23 @@ export class ConformanceCluster {
                 clientCertificates: "optional",
               },
         etcdPort: this.port(id, 2),
+        allowFaults: join(this.directory, "faults"),
         audit: { path: path("audit"), writes: true },
       },
-      { runtime: bunRuntime, logger: silentLogger, onServing: (serving) => this.nodes.push(serving) },
+      {
+        runtime: bunRuntime,
+        logger: silentLogger,
+        async beforeListening(node) {
+          setApplying(node, isApplying);
+          started.resolve(node);
+        },
+      },
     );
-    this.running.push(node);
+    this.running.set(id, { node: await started.promise, stop });
   }
+}
+
+/** The core hands out no committed entries while its limit is 0. */
+function setApplying(node: Node, isApplying: boolean): void {
+  Object.assign(node.inspect(0).options, { applyBytesMax: isApplying ? defaultLimits.applyBytesMax : 0 });
 }
