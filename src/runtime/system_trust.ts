@@ -3,7 +3,6 @@ import { existsSync, readdirSync, readFileSync, statSync } from "node:fs";
 import { delimiter, join } from "node:path";
 import process from "node:process";
 import { errorCode } from "../lib/system_errors.ts";
-import { isPermitted } from "./permissions.ts";
 
 /** The first bundle that exists is used: Debian and Arch, Fedora and RHEL, openSUSE, then Alpine and macOS. */
 const bundles = [
@@ -22,19 +21,18 @@ interface RuntimeStore {
 }
 
 /**
- * The CAs of the system and of the runtime, in PEM; null if Deno does not permit reading them. As in OpenSSL and Go,
- * `SSL_CERT_FILE` replaces the bundle, `SSL_CERT_DIR` replaces the directories, and unreadable files are skipped.
+ * The CAs of the system and of the runtime, in PEM; null on Deno. As in OpenSSL and Go, `SSL_CERT_FILE` replaces the
+ * bundle, `SSL_CERT_DIR` replaces the directories, and unreadable files are skipped.
  */
 export function systemAuthorities(): string | null {
-  if (!isPermitted({ name: "env" }) || !isPermitted({ name: "read" }) || !isPermitted({ name: "sys", kind: "ca" }))
-    return null;
+  // Deno has its own switch for the system's CAs. A list from here would drop the CAs of `deno run --cert`.
+  if ("Deno" in globalThis) return null;
   // Loaded here, because every client imports this file and most do not use TLS.
   const store: RuntimeStore = process.getBuiltinModule("node:tls");
-  const { SSL_CERT_FILE: file = "", SSL_CERT_DIR: list = "", NODE_EXTRA_CA_CERTS = "", DENO_CERT = "" } = process.env;
+  const { SSL_CERT_FILE: file = "", SSL_CERT_DIR: list = "", NODE_EXTRA_CA_CERTS = "" } = process.env;
   const files = [
     file === "" ? (bundles.find((path) => existsSync(path)) ?? "") : file,
     ...(list === "" ? directories : list.split(delimiter).filter((path) => path !== "")).flatMap(filesIn),
-    "Deno" in globalThis ? DENO_CERT : "",
     NODE_EXTRA_CA_CERTS,
   ].filter((path) => path !== "");
   const hasKeychain = process.platform === "darwin" || process.platform === "win32";

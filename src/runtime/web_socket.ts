@@ -1,16 +1,16 @@
 /**
  * A direct WebSocket from a client to a node. Bun never uses a proxy. Deno honors `HTTP_PROXY` unless it is given the
- * socket to use. On Node.js, our own adapter is used. Deno uses that adapter for TLS, because its own WebSocket honors
- * `HTTPS_PROXY` and trusts the public CAs in addition to the given CAs.
+ * socket to use. On Node.js, our own adapter is used. Deno uses that adapter with a CA file, because its own WebSocket
+ * trusts the public CAs in addition to the given CAs.
  */
 import type { ClientMaterial } from "../net/tls/credentials.ts";
-import { onNode } from "./on_node.ts";
 import { NodeWebSocket } from "./node_web_socket.ts";
-import { isPermitted } from "./permissions.ts";
+import { onNode } from "./on_node.ts";
 import { connectionOptions } from "./secure_context.ts";
 
 /** The part of Deno that is used here; Deno's own types are not installed. */
 interface DenoClients {
+  readonly permissions: { querySync(permission: { readonly name: "env" }): { readonly state: string } };
   createHttpClient(options: DenoClientOptions): { close(): void };
 }
 
@@ -35,14 +35,13 @@ export function openWebSocket(
   { tls = null, headers = {} }: WebSocketOptions = {},
 ): WebSocket {
   const url = `${tls === null ? "ws" : "wss"}://${endpoint}${path}`;
-  const onDeno = "Deno" in globalThis;
+  const { Deno: deno } = globalThis as { readonly Deno?: DenoClients };
   // The adapter implements what a client uses. Its package reads environment variables when it is loaded.
-  if (onNode || (onDeno && tls !== null && isPermitted({ name: "env" })))
+  if (onNode || (tls?.ca !== undefined && deno?.permissions.querySync({ name: "env" }).state === "granted"))
     return new NodeWebSocket(url, { ...(tls !== null && connectionOptions(tls)), headers }) as unknown as WebSocket;
   const Socket = WebSocket as unknown as OptionedSocket;
   // The node declines the compression that Bun offers.
-  if (!onDeno) return new Socket(url, { headers, ...(tls !== null && { tls: { ...tls } }) });
-  const deno = (globalThis as unknown as { readonly Deno: DenoClients }).Deno;
+  if (deno === undefined) return new Socket(url, { headers, ...(tls !== null && { tls: { ...tls } }) });
   const client = deno.createHttpClient(tls === null ? directTo(url) : trusting(tls));
   const socket = new Socket(url, { client, headers });
   socket.addEventListener("close", () => {

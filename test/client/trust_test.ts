@@ -106,50 +106,59 @@ companyTest("a CA file with the root trusts all CAs of that root", ({ directory,
   });
 });
 
-companyTest("a client without a CA uses the system trust store", ({ directory, root, own, stranger }) =>
-  withNode({ ...own, ca: null }, "optional", async (endpoint) => {
-    expect(await putAt(endpoint)).toContain("which this machine does not trust");
-    await withVariables({ SSL_CERT_FILE: root.cert }, async () => {
-      expect([await statusAt(endpoint), await putAt(endpoint)]).toEqual([200, "ok"]);
-      expect(await putAt(endpoint, { ca: issue(directory, "unrelated", null, asAuthority).cert })).toContain(
-        "signed by",
+companyTest(
+  "a client without a CA uses the system trust store",
+  ({ directory, root, own, stranger }) =>
+    withNode({ ...own, ca: null }, "optional", async (endpoint) => {
+      expect(await putAt(endpoint)).toContain("which this machine does not trust");
+      await withVariables({ SSL_CERT_FILE: root.cert }, async () => {
+        expect([await statusAt(endpoint), await putAt(endpoint)]).toEqual([200, "ok"]);
+        expect(await putAt(endpoint, { ca: issue(directory, "unrelated", null, asAuthority).cert })).toContain(
+          "signed by",
+        );
+      });
+      const store = join(directory, "store");
+      mkdirSync(join(store, "folder"), { recursive: true });
+      writeFileSync(join(store, "a.pem"), "-----BEGIN CERTIFICATE-----\nMAMCAQE=\n-----END CERTIFICATE-----\n");
+      copyFileSync(root.cert, join(store, "b.pem"));
+      await withVariables(
+        { SSL_CERT_FILE: "/nowhere", SSL_CERT_DIR: `/nowhere::${store}`, NODE_EXTRA_CA_CERTS: "" },
+        async () => {
+          expect(await putAt(endpoint, stranger)).toBe("ok");
+        },
       );
-    });
-    const store = join(directory, "store");
-    mkdirSync(join(store, "folder"), { recursive: true });
-    writeFileSync(join(store, "a.pem"), "-----BEGIN CERTIFICATE-----\nMAMCAQE=\n-----END CERTIFICATE-----\n");
-    copyFileSync(root.cert, join(store, "b.pem"));
-    await withVariables(
-      { SSL_CERT_FILE: "/nowhere", SSL_CERT_DIR: `/nowhere::${store}`, NODE_EXTRA_CA_CERTS: "" },
-      async () => {
-        expect(await putAt(endpoint, stranger)).toBe("ok");
-      },
-    );
-  }),
+    }),
+  "Deno" in globalThis ? "Deno reads the system trust store itself" : lacksOpenssl,
 );
 
 companyTest("a node does not use the system trust store for its clients", ({ root, mid, own, stranger }) =>
   withVariables({ SSL_CERT_FILE: root.cert }, () =>
     withNode({ ...own, ca: mid.cert }, "required", async (endpoint) => {
-      expect(await statusAt(endpoint, stranger)).toBe(401);
+      expect(await statusAt(endpoint, { ...stranger, ca: root.cert })).toBe(401);
     }),
   ),
 );
 
-companyTest(
-  "a CA file replaces the CAs that Deno trusts by default",
-  ({ directory, root, mid, stranger }) =>
-    withNode({ ...stranger, ca: root.cert }, "optional", async (endpoint) => {
-      const program = `import { openWebSocket } from ${JSON.stringify(new URL("../../src/runtime/web_socket.ts", import.meta.url))};
-        const socket = openWebSocket("${endpoint}", "/rpc", { tls: { ca: ${JSON.stringify(readFileSync(mid.cert, "utf8"))} } });
-        socket.onopen = () => { console.log("open"); socket.close(); };
-        socket.onclose = () => console.log("closed");`;
-      writeFileSync(join(directory, "program.ts"), program);
-      const [deno, ...args] = runFile;
-      const config = new URL("../../deno.json", import.meta.url).pathname;
-      const env = { ...process.env, DENO_CERT: root.cert };
-      const { stdout } = await run(deno, [...args, "--config", config, join(directory, "program.ts")], { env });
-      expect(stdout).toBe("closed\n");
-    }),
-  "Deno" in globalThis ? lacksOpenssl : "this is not Deno",
-);
+if ("Deno" in globalThis)
+  companyTest(
+    "Deno's own trust settings apply without a CA file, and a CA file replaces them",
+    ({ directory, root, mid, stranger }) =>
+      withNode({ ...stranger, ca: root.cert }, "optional", async (endpoint) => {
+        const put = async (tls: TlsFiles, flags: readonly string[], variables = {}): Promise<string> => {
+          const program = `import { connect } from ${JSON.stringify(new URL("../../src/connect.ts", import.meta.url))};
+          const client = connect(${JSON.stringify({ endpoints: [`https://${endpoint}`], tls, timeoutMs: 20_000 })});
+          console.log(await client.put("a", "1").then(() => "ok", (error) => error.code));
+          client.close();`;
+          writeFileSync(join(directory, "program.ts"), program);
+          const [deno, ...args] = runFile;
+          const config = ["--config", new URL("../../deno.json", import.meta.url).pathname];
+          const env = { ...process.env, ...variables };
+          return (
+            await run(deno, [...args, ...config, ...flags, join(directory, "program.ts")], { env })
+          ).stdout.trim();
+        };
+        expect(await put({}, ["--cert", root.cert])).toBe("ok");
+        expect(await put({}, [], { DENO_TLS_CA_STORE: "system", SSL_CERT_FILE: root.cert })).toBe("ok");
+        expect(await put({ ca: mid.cert }, ["--cert", root.cert])).toBe("TLS_FAILED");
+      }),
+  );
