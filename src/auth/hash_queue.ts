@@ -73,7 +73,7 @@ export class HashQueue {
  */
 export function hashLimitsFor(cores: number, poolSize: string | undefined): HashLimits {
   const threads = Math.min(cores, Number(poolSize) > 0 ? Number(poolSize) : cores);
-  return { runningMax: threads > 2 ? 2 : 1, waitingMax: 4096, waitingOfUserMax: 1000, waitMsMax: 60_000 };
+  return { runningMax: threads > 2 ? 2 : 1, waitingMax: 4096, waitingOfUserMax: 1000, waitMsMax: 300_000 };
 }
 
 let queue: HashQueue | null = null;
