@@ -3,6 +3,7 @@
  * does not depend on commit latency. Responses are sent in the order of the requests.
  */
 import { detach } from "../../net/http/failure_boundary.ts";
+import { TimeSlice } from "../../net/http/time_slice.ts";
 import { ProaError } from "../../lib/errors.ts";
 import { readGranted, writeLease, readResult } from "../../wire/mod.ts";
 import { type EtcdContext, headerOf } from "./context.ts";
@@ -24,6 +25,9 @@ let unansweredOfAllStreams = 0;
 /** Bounds the time for which one batch occupies the event loop. */
 const batchMax = 8192;
 const renewalsPerRequest = 1024;
+/** The batches of many streams commit together, so all batches above this size share one time slice. */
+const smallBatchMax = 64;
+const largeBatches = new TimeSlice();
 
 export class KeepAlive implements StreamReceiver<{ readonly ID: Id }> {
   private readonly waiting: Id[] = [];
@@ -85,14 +89,15 @@ export class KeepAlive implements StreamReceiver<{ readonly ID: Id }> {
     const header = written((writer) => writeMessage(writer, LeaseKeepAliveResponse, { header: headerOf(context) }));
     const ttls = new Map<Id, number>();
     for (let start = 0; start < requested.length && !this.isClosed; start += batchMax) {
-      if (start > 0) await new Promise<void>((resolve) => context.service.clock.defer(resolve));
       const batch = requested.slice(start, start + batchMax);
+      while (batch.length > smallBatchMax && largeBatches.isSpent()) await largeBatches.next();
       await this.renew(batch, ttls).catch((error: unknown) => {
         const hasLeaderFailed = error instanceof ProaError && error.code === "OUTCOME_UNKNOWN";
         if (!hasLeaderFailed || this.isClosed) throw error;
         return this.renew(batch, ttls);
       });
       keepKnown(context);
+      while (batch.length > smallBatchMax && largeBatches.isSpent()) await largeBatches.next();
       for (const id of batch) this.respond(header, id, ttls.get(id) ?? 0);
     }
   }
