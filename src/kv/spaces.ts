@@ -51,6 +51,11 @@ export class Spaces {
     return this.ids.get(id) ?? null;
   }
 
+  /** How many spaces were ever removed. */
+  get removedCount(): number {
+    return this.nextId - 1 - this.ids.size;
+  }
+
   /** Whether the space with this id was removed. Ids are never reused. */
   wasRemoved(id: GroupId): boolean {
     return id > 0 && id < this.nextId && this.byId(id) === null;

@@ -21,6 +21,7 @@ import {
   type Restored,
 } from "../raft/mod.ts";
 import type { NewGroup } from "../storage/mod.ts";
+import type { Space } from "../wire/mod.ts";
 import type { NodeConfig } from "./config.ts";
 import { Group, HostedGroup } from "../replica/mod.ts";
 import type { NodePorts } from "./ports.ts";
@@ -43,6 +44,9 @@ const firstElectionMs = 25;
  */
 const deletePauseMs = 20;
 
+/** How many groups one turn creates or drops. One entry can change thousands of spaces. */
+const groupsPerTurnMax = 32;
+
 export interface HostedGroupsPorts extends Omit<NodePorts, "timeOfDay"> {
   readonly timeOfDay: () => number;
   /** Called after each change of leader, readiness or configuration, and when a group is founded, joined or dropped. */
@@ -60,6 +64,10 @@ export class HostedGroups {
   private cancelDeletion: () => void = () => undefined;
   /** The directory that {@link follow} last processed. */
   private followed: Spaces | null = null;
+  /** The spaces with lower ids need no founding. Ids only increase. */
+  private nextToFound: GroupId = 1;
+  /** The number of removed spaces when this node last had none of their groups. */
+  private removedCount = 0;
 
   /** Opens all stored groups. Propagates storage errors for corrupt data. */
   constructor(
@@ -111,6 +119,7 @@ export class HostedGroups {
     const hosted = group === groupZero ? this.zero : this.groups.get(group);
     if (hosted !== undefined) return hosted;
     if (!this.mayFollow || this.directory.byId(group) === null || !isFromLeader(message)) return null;
+    if (this.directory !== this.followed) return null; // this node may yet found the group; the leader retries
     this.open([{ group, bootstrap: noMembership }], now);
     return this.of(group);
   }
@@ -119,14 +128,32 @@ export class HostedGroups {
   follow(): void {
     const { directory } = this;
     if (directory === this.followed || !this.mayFollow) return;
-    this.followed = directory;
+    // A space that raced with the removal of this node must not accept writes on it (rule G5).
+    if (this.dropRemoved(directory) && (this.isLeaving || this.foundNew(directory))) this.followed = directory;
+    else this.ports.wake(this.zero);
+  }
+
+  /** Returns false if groups are left for the next turn. */
+  private dropRemoved(directory: Spaces): boolean {
+    if (directory.removedCount === this.removedCount) return true;
     const gone = [...this.groups.keys()].filter((group) => directory.wasRemoved(group));
-    if (gone.length > 0) this.drop(gone);
-    if (this.isLeaving) return; // a space that raced with the removal must not accept writes on this node (rule G5)
-    const founded = directory.list.filter(({ id, founders }) => !this.has(id) && founders.includes(this.config.id));
+    if (gone.length > 0) this.drop(gone.slice(0, groupsPerTurnMax));
+    if (gone.length > groupsPerTurnMax) return false;
+    this.removedCount = directory.removedCount;
+    return true;
+  }
+
+  /** Returns false if groups are left for the next turn. */
+  private foundNew(directory: Spaces): boolean {
+    const founded: Space[] = [];
+    for (; this.nextToFound < directory.nextId && founded.length < groupsPerTurnMax; this.nextToFound++) {
+      const space = directory.byId(this.nextToFound);
+      if (space !== null && !this.has(space.id) && space.founders.includes(this.config.id)) founded.push(space);
+    }
     this.open(founded.map(({ id, founders }) => ({ group: id, bootstrap: newMembership({ voters: founders }) })));
     for (const { id, founders } of founded)
       if (founders[id % founders.length] === this.config.id) this.of(id).group.raft.campaignFirst(firstElectionMs);
+    return this.nextToFound >= directory.nextId;
   }
 
   stop(): void {

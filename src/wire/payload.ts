@@ -11,7 +11,7 @@ import { decodeLease, leaseProblem, ttlProblem } from "./lease_codec.ts";
 import { decodeLevel, levelOf } from "./level.ts";
 import { decodeOnce } from "./once_codec.ts";
 import { decodeQuery, queryProblem } from "./query_codec.ts";
-import { isStorableName, rulesChangesIn } from "./rules_codec.ts";
+import { checkRulesFormat, isStorableName } from "./rules_codec.ts";
 import { decodeCompact, decodeSettings, settingsProblem } from "./settings_codec.ts";
 import { decodeSpaceChange } from "./space_codec.ts";
 import { comparesRanges, decodeTxn, txnProblem } from "./txn_codec.ts";
@@ -222,7 +222,7 @@ function checkBody(cursor: CommandCursor, enclosing = topLevel): void {
       decodeLevel(cursor.body());
       return;
     case "rules":
-      for (const changes = rulesChangesIn(cursor.body()); changes.next().done !== true;);
+      checkRulesFormat(cursor.body());
       return;
     case "records":
       decodeRecordChanges(cursor.body());

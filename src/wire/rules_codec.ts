@@ -91,6 +91,23 @@ export function* rulesChangesIn(body: Uint8Array): Generator<RulesChange, void, 
   for (const reader = new ByteReader(body); reader.remaining > 0;) yield readChangeOfRules(reader);
 }
 
+/** Throws {@link CorruptError} exactly if {@link decodeRules} does, but allocates nothing. */
+export function checkRulesFormat(body: Uint8Array): void {
+  for (const reader = new ByteReader(body); reader.remaining > 0;) {
+    const operation = reader.u8();
+    if (operation < operations.enable || operation > operations.forbid)
+      throw new CorruptError(`unknown access policy operation ${operation}`);
+    skipThreeFields(reader);
+    if (operation !== operations.allow && operation !== operations.forbid) continue;
+    readAccess(reader);
+    skipThreeFields(reader);
+  }
+}
+
+function skipThreeFields(reader: ByteReader): void {
+  for (let field = 0; field < 3; field++) reader.skip(reader.u16());
+}
+
 function readChangeOfRules(reader: ByteReader): RulesChange {
   const operation = reader.u8();
   const name = readName(reader);
@@ -130,12 +147,17 @@ export function writeRight(writer: ByteWriter, { access, space, start, end }: Ri
 
 /** Throws {@link CorruptError}. */
 export function readRight(reader: ByteReader): Right {
-  const access = accesses[reader.u8()];
-  if (access === null || access === undefined) throw new CorruptError("an unknown permission type");
+  const access = readAccess(reader);
   const space = readName(reader);
   const start = readShort(reader);
   const end = readShort(reader);
   return { access, space, start, end: end.length === 0 ? null : end };
+}
+
+function readAccess(reader: ByteReader): Access {
+  const access = accesses[reader.u8()];
+  if (access === null || access === undefined) throw new CorruptError("an unknown permission type");
+  return access;
 }
 
 export function writeName(writer: ByteWriter, name: string): void {

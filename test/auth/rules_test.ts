@@ -3,9 +3,19 @@ import { expect, test } from "bun:test";
 import { Rights } from "../../src/auth/rights.ts";
 import { Rules, type User } from "../../src/auth/rules.ts";
 import { ByteReader } from "../../src/lib/byte_reader.ts";
+import { ByteWriter } from "../../src/lib/byte_writer.ts";
 import { crc32 } from "../../src/lib/checksum.ts";
 import { type Random, seededRandom } from "../../src/lib/random.ts";
-import { keyBytes, keyText, type Right, type RulesChange } from "../../src/wire/mod.ts";
+import {
+  checkRulesFormat,
+  decodeRules,
+  keyBytes,
+  keyText,
+  type Right,
+  type RulesChange,
+  writeRules,
+} from "../../src/wire/mod.ts";
+import { thrown } from "../kv/driver.ts";
 
 const secret = keyBytes("digest");
 
@@ -63,6 +73,17 @@ test("random changes produce the checksum of release 0.2.0, and leave earlier po
   }
   for (const { rules: earlier, encoded } of kept) expect(Buffer.compare(earlier.encode(), encoded)).toBe(0);
   expect(rules.hashNumbers()).toEqual([1843, 2321141344]);
+});
+
+test("the format check accepts exactly the changes that can be decoded", () => {
+  const random = seededRandom(3);
+  for (let round = 0; round < 1000; round++) {
+    const writer = new ByteWriter();
+    writeRules(writer, [randomChange(random), randomChange(random)]);
+    const body = writer.take().subarray(6);
+    body[random.integer(0, body.length - 1)] = random.integer(0, 13);
+    expect(thrown(() => checkRulesFormat(body)) === null).toBe(thrown(() => decodeRules(body)) === null);
+  }
 });
 
 test("the union of roles permits exactly what one of its permissions covers", () => {

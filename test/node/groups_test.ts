@@ -421,3 +421,23 @@ describe("the leaders of spaces", () => {
     expect(groups.map((group) => cluster.leader(group).view(group).term)).toEqual(terms);
   });
 });
+
+test("many spaces in one entry are founded and dropped over several turns", () => {
+  const cluster = new SpacesCluster({ nodes: 3 });
+  const first = cluster.create("first");
+  const ids = Array.from({ length: 100 }, (_, at) => first + 1 + at);
+  const leader = cluster.leader();
+  const hosted = (): number => ids.filter((id) => leader.hasReplica(id)).length;
+  const changeAll = (changeOf: (id: GroupId) => SpaceChange): void => {
+    const writer = new ByteWriter();
+    for (const id of ids) writeSpaceChange(writer, changeOf(id));
+    leader.write(0, { commands: writer.take(), count: ids.length }, () => undefined);
+    for (let before = hosted(); cluster.clock.runDeferred() || cluster.network.deliverOne(); before = hosted())
+      expect(Math.abs(hosted() - before)).toBeLessThanOrEqual(32);
+  };
+  changeAll((id) => ({ kind: "create", name: `s${id}`, founders: [1, 2, 3], voters: null, quotaBytes: 0 }));
+  expect(hosted()).toBe(ids.length);
+  cluster.putIn(first + ids.length, "key", "value");
+  changeAll((id) => ({ kind: "remove", id }));
+  expect(hosted()).toBe(0);
+});
