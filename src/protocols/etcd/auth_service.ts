@@ -116,7 +116,7 @@ function users(): readonly Rpc[] {
       const { name, password, hashedPassword, options } = request;
       if (name === "") throw etcdError("userEmpty");
       if (hashedPassword !== "") throw foreignHash;
-      const secret = await digestOfPassword(options?.no_password === true ? null : password);
+      const secret = await digestOfPassword(options?.no_password === true ? null : password, context.user);
       return change(
         context,
         { ALREADY_EXISTS: "userExists" },
@@ -141,7 +141,11 @@ function users(): readonly Rpc[] {
       async (request, { context }) => {
         const { name, password, hashedPassword } = request;
         if (hashedPassword !== "") throw foreignHash;
-        return change(context, missing, { kind: "setPassword", name, secret: await digestOfPassword(password) });
+        return change(context, missing, {
+          kind: "setPassword",
+          name,
+          secret: await digestOfPassword(password, context.user),
+        });
       },
     ),
     rootCall(

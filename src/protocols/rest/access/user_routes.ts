@@ -46,9 +46,9 @@ export const postUsers: Handler = async (exchange) => {
   const body = await bodyOf(exchange, newUserBody, { action: "add a user", example });
   const name = checkedName("user", body.name);
   const roles = (body.roles ?? []).map((role): RulesChange => ({ kind: "giveRole", name, role }));
-  const secret = await digestOfPassword(body.password);
-  await changeRules(exchange, [{ kind: "addUser", name, secret }, ...roles]);
-  return answerUser(exchange, name);
+  const { secret, resumed } = await hashPassword(exchange, body.password);
+  await changeRules(resumed, [{ kind: "addUser", name, secret }, ...roles]);
+  return answerUser(resumed, name);
 };
 
 /** Users may read their own record. */
@@ -78,11 +78,23 @@ export const patchUser: Handler = async (exchange) => {
     ...revoke.map((role): RulesChange => ({ kind: "takeRole", name, role })),
     ...grant.map((role): RulesChange => ({ kind: "giveRole", name, role })),
   ];
-  if (word !== undefined) changes.push({ kind: "setPassword", name, secret: await digestOfPassword(word) });
+  const { secret, resumed } = await hashPassword(exchange, word ?? null);
+  if (word !== undefined) changes.push({ kind: "setPassword", name, secret });
   if (changes.length === 0) return getUser(exchange);
-  await changeRules(exchange, changes);
-  return answerUser(exchange, name);
+  await changeRules(resumed, changes);
+  return answerUser(resumed, name);
 };
+
+/** The hashing queue has its own deadline, so the time in it does not count against the timeout of the request. */
+async function hashPassword(
+  exchange: Exchange,
+  password: string | null,
+): Promise<{ readonly secret: Uint8Array; readonly resumed: Exchange }> {
+  const { clock } = exchange.context;
+  const leftMs = exchange.deadline - clock.now();
+  const secret = await digestOfPassword(password, exchange.caller);
+  return { secret, resumed: { ...exchange, deadline: clock.now() + leftMs } };
+}
 
 export const deleteUser: Handler = async (exchange) => {
   parseQuery(exchange.target.query, []);
