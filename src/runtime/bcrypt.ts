@@ -1,11 +1,30 @@
-/** Verifies bcrypt hashes: on Bun in a background thread, elsewhere in short slices on the event loop. */
+/** Verifies bcrypt hashes in a background thread: natively on Bun, and with bcryptjs elsewhere. */
 import process from "node:process";
 
 /** bcrypt uses only this many bytes of a password. Bun would hash a longer password first, which etcd does not. */
 const passwordBytesMax = 72;
 
+const workerSource = `
+  const { parentPort, workerData: { library, password, hash } } = process.getBuiltinModule("node:worker_threads");
+  import(library).then(({ compareSync }) => parentPort.postMessage(compareSync(password, hash)));`;
+
 export async function matchesBcrypt(password: string, hash: string): Promise<boolean> {
-  const bytes = Buffer.from(password).subarray(0, passwordBytesMax);
-  if ("bun" in process.versions) return Bun.password.verify(bytes, hash);
-  return (await import("./sliced_bcrypt.ts")).matchesInSlices(bytes, hash);
+  if ("bun" in process.versions) return Bun.password.verify(Buffer.from(password).subarray(0, passwordBytesMax), hash);
+  try {
+    return await compareInWorker(password, hash);
+  } catch {
+    // A worker cannot import the library from a bundle. On the event loop, the library yields only every 100 ms.
+    return (await import("bcryptjs")).compare(password, hash);
+  }
+}
+
+export async function compareInWorker(password: string, hash: string): Promise<boolean> {
+  const { Worker } = await import("node:worker_threads");
+  const workerData = { library: import.meta.resolve("bcryptjs"), password, hash };
+  const worker = new Worker(workerSource, { eval: true, workerData });
+  try {
+    return await new Promise<boolean>((resolve, reject) => worker.once("message", resolve).once("error", reject));
+  } finally {
+    await worker.terminate();
+  }
 }

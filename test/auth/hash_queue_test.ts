@@ -4,7 +4,7 @@ import { stat } from "node:fs/promises";
 import { hashLimitsFor, HashQueue } from "../../src/auth/hash_queue.ts";
 import { digestOf, isPassword } from "../../src/auth/passwords.ts";
 import type { ProaError } from "../../src/lib/errors.ts";
-import { matchesInSlices } from "../../src/runtime/sliced_bcrypt.ts";
+import { compareInWorker } from "../../src/runtime/bcrypt.ts";
 
 /** Queues a job for each `source/user`. Returns the jobs in the order in which they ran, and the error codes. */
 async function run(queue: HashQueue, jobs: readonly string[]): Promise<{ ran: string[]; refused: string[] }> {
@@ -54,10 +54,10 @@ const hashes = {
   ["a".repeat(72)]: "$2a$04$0at8ymqOr2hEPYkplOnaZ.K3IdH7FcmCx2pcOTy3pjEB4hObKkVha",
 };
 
-test("bcrypt in slices agrees with the runtime's bcrypt", async () => {
+test("bcrypt in a worker agrees with the runtime's bcrypt", async () => {
   for (const [password, hash] of Object.entries(hashes))
     for (const guess of [password, password.slice(1)]) {
-      const verdicts = [await matchesInSlices(Buffer.from(guess), hash), await isPassword(guess, Buffer.from(hash))];
+      const verdicts = [await compareInWorker(guess, hash), await isPassword(guess, Buffer.from(hash))];
       expect(verdicts).toEqual([guess === password, guess === password]);
     }
 });

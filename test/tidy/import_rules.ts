@@ -124,6 +124,7 @@ const packages: readonly { readonly name: string; readonly in: RegExp }[] = [
   { name: "yaml", in: /^cli\/(import|export|commands\/etcd)\// },
   { name: "sorted-btree", in: /^src\/(kv\/|lib\/sorted_map\.ts$)/ },
   { name: "s3mini", in: /^src\/service\/backup\/s3_target\.ts$/ },
+  { name: "bcryptjs", in: /^src\/runtime\/bcrypt\.ts$/ },
   { name: "ws", in: /^src\/runtime\// },
   { name: "preact", in: /^src\/ui\/page\// },
   { name: "@preact/signals", in: /^src\/ui\/page\// },
