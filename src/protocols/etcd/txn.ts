@@ -3,6 +3,7 @@
  * value or lease, is evaluated against the current keys, and then runs on the condition that those keys are unchanged.
  */
 import { ProaError } from "../../lib/errors.ts";
+import { spend } from "../../service/slices.ts";
 import {
   type CommandResult,
   type Comparison,
@@ -111,6 +112,7 @@ function isPlain({ request_range: range, request_put: put, request_txn: nested }
 async function decideAndRun(context: EtcdContext, request: TxnRequest): Promise<TxnAnswer> {
   const { store } = context;
   const needed = permissionsOfTxn(request);
+  await spend(needed.length);
   await ensurePermitted(context, needed);
   let seesPrevious = false;
   for (;;) {
@@ -127,6 +129,7 @@ async function decideAndRun(context: EtcdContext, request: TxnRequest): Promise<
       seesPrevious = true; // read the previous values in advance, which takes no operations
       continue;
     }
+    await spend(plan.count);
     await plan.readPast(store);
     const result = await write(context, { compare, then: plan.bytes, else: noBytes });
     const { succeeded, operations: results } = readTxnResult(result.body ?? noBytes);

@@ -7,7 +7,7 @@ import { invalidRequestTo, ProaError } from "../../../lib/errors.ts";
 import { isRecord } from "../../../lib/json.ts";
 import { ServerResponse } from "../../../net/http/response.ts";
 import { submit } from "../../../service/call.ts";
-import { concatInSlices, spend, weightOf } from "../../../service/slices.ts";
+import { concatInSlices, mapInSlices, spend, weightOf } from "../../../service/slices.ts";
 import type { Exchange, Handler } from "../request/exchange.ts";
 import { viewHeaders } from "../request/responses.ts";
 import { parseQuery } from "../request/target.ts";
@@ -21,7 +21,7 @@ const invalid = invalidRequestTo(
 export const postBatch: Handler = async (exchange) => {
   const { limits } = exchange.context;
   parseQuery(exchange.target.query, []);
-  const operations = operationsOf(await receiveOperations(exchange, "run the batch"), limits.queriesMax);
+  const operations = await operationsOf(await receiveOperations(exchange, "run the batch"), limits.queriesMax);
   const response: BatchResponse = { results: [], bytesLeft: limits.batchResponseBytesMax };
   for (const run of runsOf(operations)) await runOne(exchange, run, response);
   const body = await concatInSlices([Buffer.from('{"results":['), ...response.results, Buffer.from("]}\n")]);
@@ -41,7 +41,7 @@ interface Item {
 }
 
 /** Parses all operations before any runs, so that an invalid request has no effect. */
-function operationsOf(value: unknown, operationsMax: number): readonly Item[] {
+async function operationsOf(value: unknown, operationsMax: number): Promise<readonly Item[]> {
   const operations = isRecord(value) ? value["ops"] : undefined;
   if (!isRecord(value) || !Array.isArray(operations) || Object.keys(value).length !== 1) {
     throw invalid('the body is not {"ops":[…]}');
@@ -51,7 +51,7 @@ function operationsOf(value: unknown, operationsMax: number): readonly Item[] {
     const reason = `it holds ${operations.length} operations, the limit is ${operationsMax}`;
     throw new ProaError("TOO_LARGE", `Cannot run the batch: ${reason}`, { hint: "send several batches" });
   }
-  return operations.map((operation: unknown, at) => {
+  return mapInSlices([...(operations as unknown[]).entries()], ([at, operation]) => {
     try {
       return { operation: batchOperation(operation) };
     } catch (error) {
