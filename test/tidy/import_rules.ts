@@ -172,7 +172,7 @@ function problemOfTest(from: string, item: Import): string | null {
   if (specifier === "(computed)" && from === "test/deno/shard.ts") return null;
   if (specifier === "zod" && from.startsWith("test/client/")) return null;
   if (specifier === "yaml" && from === "test/long/hosts_test.ts") return null;
-  if (specifier === "typescript" && from.startsWith("test/tidy")) return null;
+  if (specifier === "typescript" && /^test\/(tidy|limits\/)/.test(from)) return null;
   if (["@grpc/grpc-js", "protobufjs"].includes(specifier) && from.startsWith("test/conformance/")) return null;
   if (specifier === "playwright-core" && /^test\/e2e\/(browser|ui_test)\.ts$/.test(from)) return null;
   if (["bun:sqlite", "bun:ffi"].includes(specifier) && /^test\/(helpers|storage|runtime)\//.test(from)) return null;
