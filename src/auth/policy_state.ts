@@ -56,10 +56,8 @@ export interface PolicyState {
   readonly holders: SortedMap<string, Names>;
 }
 
-/** The cost of a change, without the list of roles or permissions that it copies. */
+/** The cost of a change, without the user's list of roles, which it copies. */
 const changeCost = 8;
-/** Copying this many permissions costs as much as one key. */
-const rightsPerKey = 64;
 
 const noNames: Names = SortedMap.of();
 
@@ -160,10 +158,9 @@ function* changedRole(state: PolicyState, change: RoleChange): Steps<PolicyState
   }
   if (role === undefined) return { reason: "noRole", name };
   if (change.kind === "deleteRole") return yield* withoutRoleAnywhere(state, name);
-  yield Math.ceil(role.rights.length / rightsPerKey);
   const after = change.kind === "allow" ? role.with(change.right) : role.without(change.right);
   if (after === null) return { reason: "noRight", name };
-  if (after.rights.length > rightsMax) return { reason: "tooMany", name: `${rightsMax} permissions of a role` };
+  if (after.size > rightsMax) return { reason: "tooMany", name: `${rightsMax} permissions of a role` };
   return { ...state, roles: state.roles.with(name, after) };
 }
 

@@ -3,50 +3,61 @@ import type { ByteReader } from "../lib/byte_reader.ts";
 import type { ByteWriter } from "../lib/byte_writer.ts";
 import { checksumOfWritten, joinChecksums, type PartChecksum } from "../lib/joined_checksum.ts";
 import { compareBytes } from "../lib/key_order.ts";
+import { SortedMap } from "../lib/sorted_map.ts";
 import { readName, readRight, type Right, writeName, writeRight } from "../wire/mod.ts";
 import { Rights } from "./rights.ts";
 
+/** A permission with the checksum of its encoding. */
+interface Grant extends PartChecksum {
+  readonly right: Right;
+}
+
+/** Sorted by space and range. */
+type Grants = SortedMap<Right, Grant>;
+
 export class Role {
+  private listed: readonly Right[] | undefined;
   private joined: PartChecksum | undefined;
   private bySpace: ReadonlyMap<string, readonly Right[]> | undefined;
   private indexes: Map<string, Rights> | undefined;
 
   private constructor(
     readonly name: string,
-    /** Sorted by space and range. */
-    readonly rights: readonly Right[],
-    /** The checksum of each permission. */
-    private readonly checksums: readonly PartChecksum[],
+    /** A role from a snapshot has a plain list, because most roles never change again. */
+    private grants: Grants | readonly Grant[],
   ) {}
 
   static empty(name: string): Role {
-    return new Role(name, [], []);
+    return new Role(name, []);
+  }
+
+  get size(): number {
+    return this.grants instanceof SortedMap ? this.grants.size : this.grants.length;
+  }
+
+  /** Sorted by space and range. */
+  get rights(): readonly Right[] {
+    return (this.listed ??= Array.from(this.grants.values(), ({ right }) => right));
   }
 
   /** Adds a permission, or replaces the permission on exactly the same range. */
   with(right: Right): Role {
-    const { at, count } = this.find(right);
-    const checksums = this.checksums.toSpliced(at, count, checksumOf(right));
-    return new Role(this.name, this.rights.toSpliced(at, count, right), checksums);
+    return new Role(this.name, this.tree().with(right, grantOf(right)));
   }
 
   /** Removes the permission on exactly this range. Null if there is none. */
   without(right: Right): Role | null {
-    const { at, count } = this.find(right);
-    return count === 0 ? null : new Role(this.name, this.rights.toSpliced(at, 1), this.checksums.toSpliced(at, 1));
+    const grants = this.tree().without(right);
+    return grants.size === this.size ? null : new Role(this.name, grants);
   }
 
-  /** The sort position of `right`, and how many permissions have the same range: 0 or 1. */
-  private find(right: Right): { readonly at: number; readonly count: number } {
-    let low = 0;
-    for (let high = this.rights.length; low < high;) {
-      const middle = (low + high) >> 1;
-      const order = compareRights(this.rights[middle] ?? right, right);
-      if (order === 0) return { at: middle, count: 1 };
-      if (order < 0) low = middle + 1;
-      else high = middle;
-    }
-    return { at: low, count: 0 };
+  private tree(): Grants {
+    if (!(this.grants instanceof SortedMap))
+      this.grants = SortedMap.orderedBy(
+        compareRights,
+        this.grants.map((grant) => [grant.right, grant]),
+      );
+    return this.grants;
   }
 
   allowedIn(space: string): readonly Right[] {
@@ -68,7 +79,7 @@ export class Role {
   get checksum(): PartChecksum {
     return (this.joined ??= joinChecksums(
       checksumOfWritten((writer) => this.writeHead(writer)),
-      this.checksums,
+      [...this.grants.values()],
     ));
   }
 
@@ -79,19 +90,22 @@ export class Role {
 
   private writeHead(writer: ByteWriter): void {
     writeName(writer, this.name);
-    writer.u16(this.rights.length);
+    writer.u16(this.size);
   }
 
   /** The inverse of {@link write}. Throws {@link CorruptError}. */
   static read(reader: ByteReader): Role {
     const name = readName(reader);
-    const rights = Array.from({ length: reader.u16() }, () => readRight(reader));
-    return new Role(name, rights, rights.map(checksumOf));
+    return new Role(
+      name,
+      Array.from({ length: reader.u16() }, () => grantOf(readRight(reader))),
+    );
   }
 }
 
-function checksumOf(right: Right): PartChecksum {
-  return checksumOfWritten((writer) => writeRight(writer, right));
+function grantOf(right: Right): Grant {
+  const { crc, length } = checksumOfWritten((writer) => writeRight(writer, right));
+  return { right, crc, length };
 }
 
 const unbounded = new Uint8Array(0);

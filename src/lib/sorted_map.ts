@@ -4,11 +4,15 @@ import { defaultExport } from "./commonjs.ts";
 
 const BTree = defaultExport(sortedBtree);
 
-export class SortedMap<Key extends string | number, Value> {
+export class SortedMap<Key, Value> {
   private constructor(private readonly tree: sortedBtree<Key, Value>) {}
 
   static of<Key extends string | number, Value>(entries: [Key, Value][] = []): SortedMap<Key, Value> {
-    return new SortedMap(new BTree(entries, (a: Key, b: Key) => (a < b ? -1 : a > b ? 1 : 0)));
+    return SortedMap.orderedBy((a, b) => (a < b ? -1 : a > b ? 1 : 0), entries);
+  }
+
+  static orderedBy<Key, Value>(compare: (a: Key, b: Key) => number, entries: [Key, Value][]): SortedMap<Key, Value> {
+    return new SortedMap(new BTree(entries, compare));
   }
 
   get size(): number {
