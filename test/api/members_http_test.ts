@@ -2,8 +2,8 @@
 import { expect, test } from "bun:test";
 import { connect, type WatchedRevision } from "../../src/mod.ts";
 import { expectFields } from "./expect_fields.ts";
-import { errorOf, type ServiceCluster, until, withCluster } from "./service_cluster.ts";
 import type { ClusterNode } from "./service_cluster.ts";
+import { errorOf, type ServiceCluster, until, withCluster } from "./service_cluster.ts";
 
 function post({ url }: ClusterNode, body: unknown): Promise<Response> {
   return fetch(`${url}/v1/members`, { method: "POST", body: typeof body === "string" ? body : JSON.stringify(body) });
@@ -280,4 +280,19 @@ test("four nodes take the place of two, one after the other", () =>
     expectFields(await done(last, { set: [3, 4] }), { after: { voters: [3, 4], learners: [] } });
     await leaderAmong(cluster, [3, 4]);
     expectFields(await shown(last), { voters: [3, 4], retired: [1, 2] });
+  }));
+
+test("addresses that a node could not parse are rejected before they reach the log", () =>
+  withCluster(1, async (cluster) => {
+    const { url, node } = await cluster.leader();
+    for (const [replicate, service] of [
+      ["a:1", "a:1"],
+      ["a:01", "a:1"],
+      ["a/b:1", "a:2"],
+      ["a:1", "a=b:2"],
+    ]) {
+      const body = JSON.stringify({ add: { id: 2, replicate, service } });
+      expect((await fetch(`${url}/v1/members`, { method: "POST", body })).status).toBe(400);
+    }
+    expect(node.status(0).members.learners).toEqual([]);
   }));

@@ -65,6 +65,11 @@ const reaches: Readonly<Record<string, Reach>> = {
 const exceptions: readonly { readonly from: RegExp; readonly to: RegExp; readonly because: string }[] = [
   { from: /^src\/auth\/passwords\.ts$/, to: /^src\/runtime\/bcrypt\.ts$/, because: "only Bun has a native bcrypt" },
   { from: /^src\/auth\/hash_queue\.ts$/, to: /^node:(os|process)$/, because: "the size of the thread pool" },
+  {
+    from: /^src\/service\/cluster\/members\.ts$/,
+    to: /^src\/local\/server_list\.ts$/,
+    because: "a new address must pass the parser that every node applies",
+  },
   { from: /^src\/lib\/checksum\.ts$/, to: /^node:zlib$/, because: "CRC-32 in native code" },
   { from: /^src\/client\/http\/client\.ts$/, to: /^src\/runtime\/system_clock\.ts$/, because: "pauses between rounds" },
   { from: /^src\/(storage|local)\//, to: /^src\/runtime\/runtime\.ts$/, because: "the port's error class is a value" },

@@ -1,6 +1,7 @@
 /** Changes the members of the cluster. */
 import { invalidRequest, ProaError } from "../../lib/errors.ts";
 import { sleep } from "../../lib/sleep.ts";
+import { parseServers } from "../../local/server_list.ts";
 import { throwUncaught } from "../../net/http/failure_boundary.ts";
 import { type GuardedOutcome, type MembershipRequest, type SpaceVoters, targetOf } from "../../node/mod.ts";
 import type { Membership, NodeId, Server } from "../../raft/mod.ts";
@@ -131,6 +132,12 @@ export function checkServer({ id, replicate, service }: Server): void {
         action,
         `${JSON.stringify(address.slice(0, 100))} is not host:port with a port from 1 to 65535`,
       );
+  }
+  try {
+    parseServers(`${id},${replicate},${service}`);
+  } catch (error) {
+    if (!(error instanceof ProaError)) throw error;
+    throw invalidRequest(action, `${replicate} and ${service} are not two different, valid addresses`);
   }
 }
 
