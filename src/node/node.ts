@@ -7,8 +7,8 @@ import type { EventLog } from "../events/mod.ts";
 import { type Happened } from "../events/mod.ts";
 import type { CursorRange, LeaseIndex, RangeCursor, Records, Spaces, StateMachine } from "../kv/mod.ts";
 import { Durations } from "../lib/duration_histogram.ts";
-import type { GroupId, Membership, NodeId, RaftState, Server } from "../raft/mod.ts";
 import type { Steps } from "../lib/steps.ts";
+import type { GroupId, Membership, NodeId, RaftState, Server } from "../raft/mod.ts";
 import type { CatchUpState } from "../replica/mod.ts";
 import {
   addressBook,
@@ -41,6 +41,7 @@ import type { PolicyFloor, StoreMachine } from "./store_machine.ts";
 
 export class Node implements NodeService {
   readonly id: NodeId;
+  readonly pid: number;
   readonly boot: number;
   health: NodeHealth = unmonitored;
   private readonly options: NodeConfig;
@@ -74,6 +75,7 @@ export class Node implements NodeService {
     assertLimits(options.limits);
     const { storage, transport, clock } = ports;
     this.id = options.id;
+    this.pid = options.pid;
     this.options = options;
     this.transport = transport;
     this.clock = clock;

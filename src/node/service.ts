@@ -1,8 +1,8 @@
 /** The interface of a running node for the service layer. Each callback runs exactly once, possibly synchronously. */
-import type { Steps } from "../lib/steps.ts";
 import type { Rules } from "../auth/rules.ts";
 import type { EventLog } from "../events/mod.ts";
 import type { CursorRange, ImageSource, LeaseIndex, RangeCursor, Records, Spaces } from "../kv/mod.ts";
+import type { Steps } from "../lib/steps.ts";
 import type { GroupId, Index, NodeId, Role, Server, Term } from "../raft/mod.ts";
 import type {
   CatchUpState,
@@ -24,6 +24,8 @@ import type { PolicyFloor } from "./store_machine.ts";
 
 export interface NodeService {
   readonly id: NodeId;
+  /** The id of the process. */
+  readonly pid: number;
   readonly health: NodeHealth;
   /** The events of `default` and of the node itself. */
   readonly events: EventLog;

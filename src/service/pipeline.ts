@@ -8,7 +8,7 @@ import type { Rules } from "../auth/rules.ts";
 import { ProaError } from "../lib/errors.ts";
 import { reportInternalError } from "../net/http/failure_boundary.ts";
 import type { Clock, NodeService } from "../node/mod.ts";
-import { hasRequestId, levelOf } from "../wire/mod.ts";
+import { hasRequestId, levelKnown, levelOf } from "../wire/mod.ts";
 import type { Access } from "./access/access.ts";
 import { auditRefusal, auditRequest } from "./access/audit.ts";
 import type { Caller } from "./access/caller.ts";
@@ -76,6 +76,12 @@ export class Pipeline {
   /** Whether `request` is valid and permitted. It may then be merged with others, and must end in {@link complete}. */
   accepts(request: ServiceRequest): boolean {
     return this.validator.check(request) === null && this.denialOf(request) === null;
+  }
+
+  /** Why `request` is invalid at every feature level, or is not permitted under the applied policy; otherwise null. */
+  problemOf(request: ServiceRequest): ProaError | null {
+    const invalid = this.validator.check(request, levelKnown);
+    return invalid === null ? this.denialOf(request) : new ProaError(invalid.code, invalid.message);
   }
 
   /** False if {@link complete} has nothing to do, because there is neither authentication nor an audit log. */

@@ -14,6 +14,7 @@ import type { ServiceContext } from "../../service/context.ts";
 import { behindError } from "../../service/errors.ts";
 import { groupZero, spaceOf } from "../../service/group.ts";
 import type { ServiceLimits } from "../../service/limits.ts";
+import type { ServiceRequest } from "../../service/request.ts";
 import { failed, isCausedByContent, type ServiceOutcome } from "../../service/request.ts";
 import { watchChanges } from "../../service/watch/watch_changes.ts";
 import {
@@ -26,6 +27,7 @@ import {
   writeError,
   writeResponseHeader,
 } from "../../wire/mod.ts";
+import { isLargeWrite, writeInParts } from "./large_writes.ts";
 import { PostponedReads } from "./postponed_reads.ts";
 
 const utf8 = new TextEncoder();
@@ -201,11 +203,22 @@ class RpcSession implements WebSocketReceiver {
     const { kind } = request;
     if (kind === "status") this.sendStatus(request, caller);
     else if (kind === "watch") this.poll(request, caller);
-    else
-      pipeline.submit({ ...request, kind, caller, label: labels[kind], isRaw: true }, (outcome) =>
-        this.end(request, outcome),
-      );
+    else {
+      const submitted = { ...request, kind, caller, label: labels[kind], isRaw: true };
+      if (isLargeWrite(submitted)) detach(this.writeLarge(request, submitted));
+      else pipeline.submit(submitted, (outcome) => this.end(request, outcome));
+    }
     if (caller.renewal !== null) this.waitFor(caller.renewal, request);
+  }
+
+  /** Later frames wait, so that the writes of a connection keep their order. */
+  private async writeLarge(frame: RpcRequest, request: ServiceRequest): Promise<void> {
+    this.socket.pause(request);
+    try {
+      this.end(frame, await writeInParts(this.options.context, request));
+    } finally {
+      this.socket.resume(request);
+    }
   }
 
   close(): void {

@@ -2,14 +2,13 @@
 import { z } from "zod";
 import { invalidRequest, type ProaError } from "../../../lib/errors.ts";
 import { transferLeadership } from "../../../service/cluster/leadership.ts";
+import { unreadyReason } from "../../../service/cluster/readiness.ts";
 import { spaceStatus } from "../../../service/cluster/status_json.ts";
 import { otherEndpoints } from "../../../service/errors.ts";
-import { groupZero } from "../../../service/group.ts";
 import { jsonOfBody } from "../../../service/request_bodies.ts";
 import type { Handler } from "../request/exchange.ts";
 import { jsonResponse } from "../request/responses.ts";
 import { parseQuery } from "../request/target.ts";
-import { unreadyReason } from "../../../service/cluster/readiness.ts";
 
 /** `GET /api/status`. Never waits. */
 export const getStatus: Handler = ({ context, target }) => {
@@ -20,7 +19,7 @@ export const getStatus: Handler = ({ context, target }) => {
 /** `GET /livez`. */
 export const getLive: Handler = ({ context }) => {
   // Tools that manage local processes have no credentials, but need to know which process responds.
-  const headers = { "x-proa-pid": String(context.node.status(groupZero).pid) };
+  const headers = { "x-proa-pid": String(context.node.pid) };
   return jsonResponse(context, { status: 200, headers }, { ok: true });
 };
 

@@ -14,6 +14,9 @@ interface StatePage {
   readonly next: Uint8Array | null;
 }
 
+/** Bounds the work of one turn. */
+const pageKeysMax = 4096;
+
 export class WatchState {
   private page: StatePage;
 
@@ -53,7 +56,7 @@ export class WatchState {
 
 function readPage(exchange: Exchange, range: KeyRange, revision: number | null): Promise<StatePage> {
   const writer = new ByteWriter();
-  writeRange(writer, { ...range, limit: null, keysOnly: false, revision });
+  writeRange(writer, { ...range, limit: pageKeysMax, keysOnly: false, revision });
   const batch = { kind: "read", consistency: "linearizable", count: 1, body: writer.peek() } as const;
   return submit(exchange, batch, (answer) => {
     const { revision, more, items } = readRangeAnswer(answer);
