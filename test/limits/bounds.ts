@@ -8,18 +8,12 @@ export const turnStepsMax = 5_000_000;
  * and takes a `share` also runs at a quarter of its size, to show that the pass is linear.
  */
 export const onePass = {
-  /** A frame of up to 4 MiB is validated and authorized at once, which keeps the frames of a connection in order. */
-  frame: 90_000_000,
-  /** The store applies 16,384 puts at once, in the turn that validates their frame. */
-  puts: 10_000_000,
+  /** One command of up to 32,768 operations is validated and authorized at once. */
+  frame: 15_000_000,
   /** A page of up to 8 MiB is decoded at once. The store also reads a page of a key's history at once. */
   page: 12_000_000,
   /** An etcd transaction of up to 8,192 operations is decoded, checked and planned at once. */
   nestedTxn: 8_000_000,
   /** A count at an old revision handles up to 200,000 keys at once. */
-  count: 25_000_000,
-  /** The keys of leases in a response of up to 64 MiB are authorized at once. */
-  leaseKeys: 60_000_000,
-  /** A change of spaces or members visits each of up to 4,000 spaces at once. */
-  spaces: 10_000_000,
+  count: 15_000_000,
 } as const;

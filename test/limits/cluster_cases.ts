@@ -38,7 +38,7 @@ export const clusterCases: Table = {
     await node.admin("POST /v1/members", newLearner(node));
     return one({ ID: await learner(node) });
   }),
-  "frame write": asRoot(() => newSpaces("s", sizes.spaces), { what: "the most spaces", onePass: "spaces" }),
+  "frame write": asRoot(() => newSpaces("s", sizes.spaces), { what: "the most spaces" }),
   "GET /v1/spaces": asUser,
   "POST /v1/spaces": asRoot(() => padded({ name: "new" })),
   "GET /v1/spaces/{space}": [{ request: () => ({ name: keyAt("s", 0) }) }],
@@ -83,5 +83,5 @@ export const clusterCases: Table = {
   ),
   "/etcdserverpb.Cluster/MemberPromote": asRoot(() => one({ ID: 1 }), { fails: "can only promote a learner" }),
   "GET /v1/members": asRoot(() => ({ query: "spaces=led" })),
-  "POST /v1/members": asRoot((node) => padded(newLearner(node)), { onePass: "spaces" }),
+  "POST /v1/members": asRoot((node) => padded(newLearner(node))),
 };

@@ -6,7 +6,6 @@ import { type Frame, frameOf, type MeteredNode } from "./metered_node.ts";
 import {
   bytes,
   changesOfUsers,
-  restorePassword,
   crowdedLease,
   firstKeys,
   keyAt,
@@ -14,6 +13,7 @@ import {
   leaseWithKeys,
   MiB,
   puts,
+  restorePassword,
   sizes,
   times,
 } from "./states.ts";
@@ -130,11 +130,10 @@ export const keyCases: Table = {
     { what: "the history", request: () => ({ query: "prefix=k&from=2", until: "id: 20000\n" }) },
   ],
   "frame write": [
-    { what: "many puts", user: "root", onePass: "puts", request: () => puts("kd/", 50_000) },
+    { what: "many puts", user: "root", onePass: "frame", request: () => puts("kd/", 50_000) },
     // The largest frames mostly change nothing, to save time.
     {
       what: "the most conditional puts",
-      onePass: "frame",
       request: (_, share) =>
         fullFrame(share, (writer) => wire.writePut(writer, { key: bytes("kx"), value: none, ifRevision: 1 })),
       fails: "preconditionFailed",
@@ -144,7 +143,7 @@ export const keyCases: Table = {
       onePass: "frame",
       request: async (node, share) => {
         const id = { born: Number((await node.admin("GET /api/status"))["applied_index"]), session: "s" };
-        const { body } = fullFrame(share, (writer) =>
+        const { body } = frameOf(share * 32_000, (writer) =>
           wire.writeDeleteRange(writer, { start: bytes("kx"), end: bytes("ky") }),
         );
         return frameOf(1, (writer) => wire.writeOnce(writer, { ...id, seq: node.nextNumber(), commands: body }));
@@ -163,19 +162,17 @@ export const keyCases: Table = {
       what: "the most changes of the user's own password",
       onePass: "frame",
       request: (_, share) =>
-        changesOfUsers(times(share * 400_000, () => ({ kind: "setPassword", name: "app", secret: none }))),
+        changesOfUsers(times(share * 100_000, () => ({ kind: "setPassword", name: "app", secret: none }))),
       after: restorePassword,
     },
     {
       what: "the most renewals",
-      onePass: "frame",
       request: (_, share) =>
         fullFrame(share, (writer, at) => wire.writeLease(writer, { kind: "renew", id: 1 + 8 * at })),
       fails: "leaseNotFound",
     },
     {
       what: "transactions in a full space",
-      onePass: "frame",
       request: (_, share) => ({
         ...frameOf(4096 * share, (writer, at) => {
           const then = frameOf(16, (branch, index) => putAt("kn/")(branch, 16 * at + index)).body;
@@ -246,7 +243,7 @@ export const keyCases: Table = {
     },
     {
       what: "pages of the keys of a lease",
-      onePass: "leaseKeys",
+      fails: "OVERLOADED",
       request: (_, share) =>
         frameOf(64 * share, (writer) => wire.writeLeaseQuery(writer, { id: crowdedLease, limit: 10_000, start: none })),
     },

@@ -16,6 +16,7 @@ import { reportInternalError } from "../../net/http/failure_boundary.ts";
 import type { ServerRequest } from "../../net/http/types.ts";
 import type { Clock, NodeService } from "../../node/mod.ts";
 import { CommandCursor, decodeRules, defaultSpace, type Query, QueryCursor, readLeaseAnswer } from "../../wire/mod.ts";
+import { responseTooLargeError } from "../errors.ts";
 import { groupZero } from "../group.ts";
 import {
   badAuthorization,
@@ -42,6 +43,9 @@ import { noCertificate } from "./tls.ts";
 const freshWithinMs = 1000;
 /** The lifetime of a delegation token. The clocks of two nodes may differ by half of it. Milliseconds. */
 const proofMs = 10 * 60_000;
+
+/** The most keys of leases that are authorized for one response. Clients split a batch of reads that has more. */
+const leaseKeysMax = 30_000;
 
 export interface AccessOptions extends FreshnessOptions {
   readonly audit?: AuditLog | null;
@@ -156,12 +160,14 @@ export class Access {
     if (!(rights instanceof Rights)) return rights;
     if (rights.mayReadAll) return null;
     const reader = new ByteReader(answers);
+    let checked = 0;
     for (const query = new QueryCursor(queries); query.next();) {
       if (query.isGet || !query.asksForTime || query.decode().kind !== "lease") {
         reader.skip(reader.u32());
         continue;
       }
       const { keys } = readLeaseAnswer(reader);
+      if ((checked += keys.length) > leaseKeysMax) return responseTooLargeError();
       if (keys.some((key) => !rights.mayReadKey(key))) return unreadableLease(caller.user ?? "");
     }
     return null;
