@@ -21,7 +21,7 @@ class NodeStream implements ByteStream {
   private receiver: StreamReceiver | null = null;
 
   constructor(private readonly socket: Socket) {
-    this.client = new PlainClient(() => socket.remoteAddress ?? "");
+    this.client = new PlainClient(() => socket.remoteAddress);
   }
 
   receive(receiver: StreamReceiver): void {

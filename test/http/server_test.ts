@@ -275,3 +275,14 @@ test("bare line feeds in chunks, malformed trailers and a header of blanks get s
       );
     expect(cluster.one.node.view(0).revision).toBe(1);
   }));
+
+test("the address of a client is a string after its connection has closed", async () => {
+  const clients: Parameters<ServeOptions["fetch"]>[0]["client"][] = [];
+  const server = await listen(0, "127.0.0.1", ({ client }) => {
+    clients.push(client);
+    return Promise.resolve(new ServerResponse("ok"));
+  });
+  await sendRaw(server.port, utf8.encode("GET / HTTP/1.0\r\n\r\n"), { ends: true });
+  await server.stop();
+  expect(clients.map(({ address }) => typeof address)).toEqual(["string"]);
+});

@@ -29,9 +29,10 @@ export class PlainClient implements ClientConnection {
   readonly certificate = null;
   readonly certificateProblem = null;
 
-  constructor(private readonly addressOf: () => string) {}
+  constructor(private readonly addressOf: () => string | undefined) {}
 
+  /** Empty if the client has disconnected, because the socket then has no address. */
   get address(): string {
-    return this.addressOf();
+    return this.addressOf() ?? "";
   }
 }

@@ -4,11 +4,11 @@
  */
 import type { Socket } from "node:net";
 import { createServer, type Server, type TLSSocket } from "node:tls";
-import { PlainClient, type ClientConnection } from "../http/client_connection.ts";
-import { reportInternalError } from "../http/failure_boundary.ts";
 import type { Logger } from "../../lib/logger.ts";
 import { errorCode } from "../../lib/system_errors.ts";
 import { onNode } from "../../runtime/on_node.ts";
+import { type ClientConnection, PlainClient } from "../http/client_connection.ts";
+import { reportInternalError } from "../http/failure_boundary.ts";
 import { clientOf } from "./client_certificate.ts";
 import type { TlsCredentials, TlsMaterial } from "./credentials.ts";
 import { parseCertificate, usagesIn } from "./inspect.ts";
@@ -47,7 +47,7 @@ export class TlsServerSide {
         raw.pause();
         raw.unshift(first);
         if (first[0] === handshakeRecord) this.shakeHands(raw, done);
-        else if (this.options.acceptsPlain) done(raw, new PlainClient(() => raw.remoteAddress ?? ""));
+        else if (this.options.acceptsPlain) done(raw, new PlainClient(() => raw.remoteAddress));
         else raw.destroy();
       }),
     );
