@@ -3,10 +3,10 @@ import { describe, expect, test } from "bun:test";
 import { spawnSync } from "node:child_process";
 import { mkdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
-import { proaBinary } from "../helpers/binary.ts";
-import { type ReleasedCommit, releasedCommits } from "../helpers/released_build.ts";
 import { RealCluster } from "../e2e/cluster.ts";
 import { shareCluster } from "../e2e/shared_cluster.ts";
+import { proaBinary } from "../helpers/binary.ts";
+import { type ReleasedCommit, releasedCommits } from "../helpers/released_build.ts";
 
 proaBinary();
 
@@ -165,7 +165,7 @@ test(
     expect(spawnSync("tar", ["-xzf", sample, "-C", directory]).status).toBe(0);
     const [file, data] = [join(directory, "rescue.snapshot"), join(directory, "new")];
     const saved = await lone.proa(["snapshot", "save", file, "--data", join(directory, "n1")]);
-    expect(saved.stderr).toContain("5: truncated");
+    expect(saved.stderr).toContain("left out entries 5 to 6 (5: ");
     expect(saved.status).toBe(9);
     await lone.kill(1);
     const restored = await lone.proa([

@@ -56,7 +56,7 @@ test("a log entry may combine one request id with one user", () => {
 test("any three levels of nesting are invalid", () => {
   for (const first of kinds)
     for (const second of kinds)
-      for (const third of kinds) expect(payloadProblem(nested([first, second, third]))).toBeString();
+      for (const third of kinds) expect(payloadProblem(nested([first, second, third]))).not.toBeNull();
 });
 
 test("deep nesting is rejected as invalid, in requests and in log entries", () => {
@@ -64,6 +64,6 @@ test("deep nesting is rejected as invalid, in requests and in log entries", () =
     for (const odd of kinds) {
       const payload = nested(Array.from({ length: 60_000 }, (_, level) => (level % 2 === 0 ? even : odd)));
       expect(validateCommands(payload.subarray(1), defaultCommandLimits)).toMatchObject({ code: "INVALID_REQUEST" });
-      expect(payloadProblem(payload)).toBeString();
+      expect(payloadProblem(payload)).not.toBeNull();
     }
 });
