@@ -12,6 +12,11 @@ Promise.withResolvers ??= function () {
 Set.prototype.isDisjointFrom ??= function (other) {
   return [...this].every((value) => !other.has(value));
 };
+Map.groupBy ??= function (values, keyOf) {
+  const groups = new Map();
+  for (const value of values) groups.set(keyOf(value), [...(groups.get(keyOf(value)) ?? []), value]);
+  return groups;
+};
 const iterators = Object.getPrototypeOf(Object.getPrototypeOf(new Set().values()));
 const helpers = {
   take: (values, count) => values.slice(0, count),
