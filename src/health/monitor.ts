@@ -6,6 +6,7 @@ import { type Entry, type GroupId, type HealthReport, membersOf, type Millis, ty
 import type { Quarantine } from "../storage/mod.ts";
 import { Capacity, type Resources } from "./capacity.ts";
 import type { GuardedTransport } from "./guarded_transport.ts";
+import { handOverSpaces } from "./handover.ts";
 import { HashCheck } from "./hash_check.ts";
 import { HistoryRelief } from "./history_relief.ts";
 import { Incarnations } from "./incarnations.ts";
@@ -105,7 +106,7 @@ export class HealthMonitor implements NodeHealth {
   }
 
   reportedPolicyRevision(): number {
-    return Math.max(0, ...this.livePeers.map(([, { report }]) => report.policy ?? 0));
+    return Math.max(0, ...this.policies.values());
   }
 
   onApplied(group: GroupId, { index, payload }: Entry): void {
@@ -136,6 +137,7 @@ export class HealthMonitor implements NodeHealth {
     this.dueAt = Infinity;
     this.schedule(reportIntervalMs);
     if (this.quarantine !== null) return; // leave the evidence as it is
+    handOverSpaces(this.node, this.policies);
     this.capacity.reclaimDisk();
     if (!this.options.autoCompaction) return;
     this.relief.run(this.node.ledGroups.filter((group) => this.capacityAlarmOf(group, this.detected) !== null));
@@ -159,7 +161,7 @@ export class HealthMonitor implements NodeHealth {
       alarms: this.raised,
       hashes: this.quarantine === null ? [...this.unsent.slice(-hashesPerReport), ...current] : [],
       leads: node.ledGroups.filter((group) => node.view(group).ready),
-      policy: node.rules(0).revision,
+      ...(node.catchUpOf(0) === "current" && this.outOfService === null && { policy: node.rules(0).stamp }),
       rolledBack: this.livePeers.flatMap(([, { report, incarnations }]) => {
         const boot = incarnations.repeatedBoot;
         return boot === null ? [] : [[report.process, boot] as const];
@@ -299,6 +301,12 @@ export class HealthMonitor implements NodeHealth {
     const check = this.checks.get(group) ?? new HashCheck(this.node.id);
     this.checks.set(group, check);
     return check;
+  }
+
+  private get policies(): ReadonlyMap<NodeId, number> {
+    return new Map(
+      this.livePeers.flatMap(([id, { report }]) => (report.policy === undefined ? [] : [[id, report.policy]])),
+    );
   }
 
   private get livePeers(): readonly (readonly [NodeId, Peer])[] {

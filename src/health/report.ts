@@ -24,7 +24,10 @@ export interface Report extends Incarnation {
   readonly hashes: readonly HashSample[];
   /** The groups that the sender leads and can serve. */
   readonly leads: readonly GroupId[];
-  /** The revision of the access policy that the sender has applied. Older builds omit it. */
+  /**
+   * The revision of the access policy that the sender has applied, or 0 while authentication is disabled. Omitted by a
+   * sender that serves no requests, and by older builds.
+   */
   readonly policy?: number;
   /** Processes that run on an old copy of their directory, with the highest boot count seen for that directory. */
   readonly rolledBack: readonly (readonly [process: number, boot: number])[];

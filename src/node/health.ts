@@ -8,7 +8,7 @@ export interface NodeHealth {
   /** The alarm that forbids proposing `commands` on this node now. */
   blocking(group: GroupId, commands: Uint8Array): Alarm | null;
   status(): HealthStatus;
-  /** The highest revision of the access policy that a reachable peer has reported. */
+  /** The highest revision of the access policy that a reachable peer enforces. */
   reportedPolicyRevision(): number;
   /** Called after each entry has been applied completely. */
   onApplied(group: GroupId, entry: Entry): void;

@@ -254,3 +254,17 @@ function stateOf(cluster: ConformanceCluster) {
     hash: cluster.has(4) ? null : node.storeOf(0).stateHash(),
   };
 }
+
+test("a node that cannot get the newest policy hands over the space that it leads", async () => {
+  const cluster = await ConformanceCluster.start("plain", [1, 2, 3]);
+  try {
+    await prepare(cluster, privileged);
+    await cluster.elect(3, "team");
+    await cluster.cut([1]);
+    await cluster.asRoot(1, "POST /v1/roles", { name: "new" });
+    await until("node 2 leads the space", async () => cluster.node(2).view(cluster.team).role === "leader");
+    expect((await cluster.asRoot(2, "PUT /v1/spaces/team/kv/a", "1")).status).toBe(200);
+  } finally {
+    await cluster.stop();
+  }
+});
