@@ -11,6 +11,8 @@ import { errorAnswer } from "./json_gateway.ts";
 import { refusedStream } from "./rpc.ts";
 import { requestTimeoutMs } from "./store_access.ts";
 
+const diagnostics = /\/(?:MemberList|Status|member\/list|maintenance\/status)$/;
+
 export class StartupGate {
   constructor(
     private readonly service: ServiceContext,
@@ -24,7 +26,7 @@ export class StartupGate {
       return {
         kind: "unary",
         call: (message, call) => {
-          if (this.isOpenFor(call)) return method.call(message, call);
+          if (this.isOpenFor(call) || this.mayDiagnose(path)) return method.call(message, call);
           const kept = new Uint8Array(message);
           let cancel: (() => void) | undefined;
           const stopWaiting = this.hold(call, kept.length, (status) => {
@@ -65,13 +67,19 @@ export class StartupGate {
   async request({ headers, client }: ServerRequest, path: string): Promise<ServerResponse | null> {
     const call = { client, metadata: (name: string) => headers.get(name) ?? headers.get(`grpc-metadata-${name}`) };
     const isGated = path === "/metrics" ? this.service.node.catchUpOf(groupZero) === "behind" : path.startsWith("/v3");
-    if (!isGated || this.isOpenFor(call)) return null;
+    if (!isGated || this.isOpenFor(call) || this.mayDiagnose(path)) return null;
     const status = await new Promise<GrpcStatus | null>((resolve) => this.hold(call, 0, resolve));
     return status && errorAnswer(status);
   }
 
   private isOpenFor(call: CallHead): boolean {
     return this.service.access.freshness.hasCaughtUp(this.groupOf(call) ?? groupZero);
+  }
+
+  /** `etcdctl member list` and `endpoint status` also work in a cluster that has failed to form. */
+  private mayDiagnose(path: string): boolean {
+    const { node, access } = this.service;
+    return diagnostics.test(path) && node.catchUpOf(groupZero) === "founding" && access.freshness.isCutOff;
   }
 
   private hold(call: CallHead, bytes: number, done: (status: GrpcStatus | null) => void): () => void {
