@@ -168,10 +168,12 @@ function stateOf(node: {
   readonly isLeader: boolean;
 }): NodeState {
   if (node.report === null) return "unreachable";
-  if (node.isLeader || node.peer === null) return "ok";
+  const isReplaying = node.report.catching_up === true;
+  if (node.isLeader) return isReplaying ? "catching_up" : "ok";
+  if (node.peer === null) return "ok";
   if (!node.peer.active) return "cut_off";
   if (node.peer.state === "snapshot") return "snapshot";
-  return node.peer.state === "probe" || node.peer.lag > lagMax ? "catching_up" : "ok";
+  return isReplaying || node.peer.state === "probe" || node.peer.lag > lagMax ? "catching_up" : "ok";
 }
 
 /** Contradictions which show that the reports cannot come from one cluster. */

@@ -18,6 +18,7 @@ import { newRpcCounters, type RpcCounters, RpcService } from "../protocols/rpc/r
 import type { Machine } from "../runtime/machine.ts";
 import type { Runtime } from "../runtime/runtime.ts";
 import { Access } from "../service/access/access.ts";
+import { busy } from "../service/access/access_errors.ts";
 import { auditLeaders } from "../service/access/audit.ts";
 import { Admission } from "../service/access/origin_check.ts";
 import { checkClient, type ServiceTls, tlsHeader } from "../service/access/tls.ts";
@@ -205,6 +206,9 @@ export async function createService(options: ServiceOptions): Promise<Service> {
   };
 }
 
+/** One password check takes less than this, so a request with a very short timeout still reaches its route. */
+const identifyMsMin = 1000;
+
 /** The metrics label of a request: the path of its route, once that is known. */
 interface Asked {
   route: string | null;
@@ -260,7 +264,10 @@ async function answerOrError(
     const exchange = { context, routes, request, target, upgrade, deadline, caller, label, forwardedTo };
     const refusal = route === undefined ? null : await awaitCaughtUp(exchange, route, inSpace?.name ?? defaultSpace);
     if (refusal !== null) return refusal;
+    const identifyingAt = context.clock.now();
     await context.access.identify(caller);
+    // A password check that used up the timeout would otherwise be reported as a slow leader.
+    if (context.clock.now() - identifyingAt > Math.max(identifyMsMin, 0.8 * (deadline - identifyingAt))) throw busy();
     if (inSpace === null || route === undefined) return await answer(exchange, route);
     const asking = { ...exchange, target: { path: inSpace.path, query: target.query } };
     return await answerInSpace(asking, { name: inSpace.name, route }, answer);

@@ -93,7 +93,10 @@ export function behindError(kind: RequestKind, { node, group }: ServedGroup, tim
   }
   const reason = `node ${node.id} is still catching up with the cluster, and has applied ${applied} log entries`;
   return new ProaError("NO_LEADER", `Cannot ${verbs[kind]}: ${reason}`, {
-    hint: "try another node, or wait for this one: proa wait ready",
+    hint:
+      leader === null && applied >= committed
+        ? "try another node; if the majority is lost, stop this one and run: proa snapshot save FILE --data DIR"
+        : "try another node, or wait for this one: proa wait ready",
   });
 }
 

@@ -1,7 +1,7 @@
 /** The picture of the cluster: what the nodes say, put together, and how it looks. */
 import { describe, expect, test } from "bun:test";
-import { clusterView, isAgreed, leaderOf } from "../../cli/client/cluster_view.ts";
 import type { ClusterView, NodeRow } from "../../cli/client/cluster_view.ts";
+import { clusterView, isAgreed, leaderOf } from "../../cli/client/cluster_view.ts";
 import { statusText } from "../../cli/commands/cluster/status.ts";
 import type { NodeReport } from "../../src/client/node_status.ts";
 import { peer, report } from "./reports.ts";
@@ -165,4 +165,9 @@ test("nodes that cannot hear each other because they were started in different w
     "nodes have different cluster keys and cannot communicate: none (1, 3), 0123abcd (2); give all the same --cluster-key-file",
   ]);
   expect(view([follower(1), follower(2), leader()]).problems).toEqual([]);
+});
+
+test("a node that has the whole log but is still replaying it is catching up", () => {
+  const picture = view([follower(1, { catching_up: true }), follower(2), leader()]);
+  expect(picture.nodes.map(({ state }) => state)).toEqual(["catching_up", "ok", "ok"]);
 });
