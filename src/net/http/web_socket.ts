@@ -45,7 +45,8 @@ export function handshakeResponse(
 interface Frame {
   readonly opcode: number;
   readonly isLast: boolean;
-  readonly mask: Uint8Array;
+  /** The four bytes of the masking key as a little-endian integer. */
+  readonly mask: number;
   readonly length: number;
 }
 
@@ -253,7 +254,9 @@ export class WebSocketStream implements ServerWebSocket, SwitchedProtocol, Input
       this.close(1009, "the message is too big");
       return null;
     }
-    return { opcode: first & 0x0f, isLast: (first & 0x80) !== 0, mask: header.slice(-4), length };
+    let mask = 0;
+    for (let i = 0; i < 4; i++) mask |= (header[2 + lengthBytes + i] ?? 0) << (i * 8);
+    return { opcode: first & 0x0f, isLast: (first & 0x80) !== 0, mask, length };
   }
 
   private headerProblem(first: number, second: number, short: number): [number, string] | null {
@@ -291,18 +294,11 @@ function writeFrameHeader(writer: ByteWriter, opcode: number, length: number): v
   }
 }
 
-const maskBytes = new Uint8Array(4);
-const maskWord = new Uint32Array(maskBytes.buffer);
-
 /** Unmasks in place, four bytes at a time. */
-function unmask(bytes: Uint8Array, mask: Uint8Array): void {
-  const { length, byteOffset } = bytes;
+function unmask(bytes: Uint8Array, mask: number): void {
+  const { length } = bytes;
+  const view = new DataView(bytes.buffer, bytes.byteOffset, length);
   let at = 0;
-  for (; at < length && ((byteOffset + at) & 3) !== 0; at++) bytes[at] = (bytes[at] ?? 0) ^ (mask[at & 3] ?? 0);
-  if (at === length) return; // the payload ends before a word boundary
-  for (let i = 0; i < 4; i++) maskBytes[i] = mask[(at + i) & 3] ?? 0;
-  const [word = 0] = maskWord;
-  const words = new Uint32Array(bytes.buffer, byteOffset + at, (length - at) >> 2);
-  for (let i = 0; i < words.length; i++) words[i] = (words[i] ?? 0) ^ word;
-  for (at += words.length * 4; at < length; at++) bytes[at] = (bytes[at] ?? 0) ^ (mask[at & 3] ?? 0);
+  for (; at + 4 <= length; at += 4) view.setInt32(at, view.getInt32(at, true) ^ mask, true);
+  for (; at < length; at++) view.setUint8(at, view.getUint8(at) ^ (mask >> ((at & 3) * 8)));
 }
