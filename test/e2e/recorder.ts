@@ -67,7 +67,8 @@ export class Recorder {
     const { promise, resolve } = Promise.withResolvers<undefined>();
     const [relay] = this.relays;
     if (relay === undefined || !("send" in relay)) throw new Error("no socket for datagrams");
-    relay.send(bytes, this.replicatePort(to), hostOf(to), () => resolve(undefined)); // a stranger does not mind losses
+    // The callback runs before any input is read. Without a new turn, a long attack would stall the relays.
+    relay.send(bytes, this.replicatePort(to), hostOf(to), () => setImmediate(resolve, undefined));
     return promise;
   }
 
