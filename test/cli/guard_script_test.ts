@@ -36,7 +36,13 @@ async function guarded(
   const [code, signal] = (await once(child, "exit")) as [number | null, string | null];
   if (keeps) pipe.end("end\n");
   await closed;
+  if (signal === null) endTimers(child);
   return { status: signal ?? code, stdout };
+}
+
+/** The guard's last `sleep` outlives a program that exits by itself. */
+function endTimers({ pid }: ChildProcess): void {
+  spawnSync("sh", ["-c", `kill -s KILL -- -${pid}`]);
 }
 
 const stubborn = "trap '' TERM; sleep 600 & while :; do sleep 600; done";
