@@ -24,7 +24,7 @@ import {
   MemberUpdateResponse,
 } from "./proto/cluster_messages.ts";
 import type { Id } from "./proto/schema.ts";
-import { type Rpc, unary } from "./rpc.ts";
+import { asDiagnostic, type Rpc, unary } from "./rpc.ts";
 
 const idMax = 0xffff_ffff;
 /** Membership is independent of the store's revision, so these responses carry no revision. */
@@ -54,14 +54,16 @@ export function clusterService(members: Members): readonly Rpc[] {
     return { header: headerOf(context, noRevision), members: await members.list() };
   };
   return [
-    unary(
-      ["/etcdserverpb.Cluster/MemberList", "/v3/cluster/member/list"],
-      MemberListRequest,
-      MemberListResponse,
-      async ({ linearizable }, { context }) => {
-        if (linearizable) await newestRecords(clusterCallOf(context));
-        return { header: headerOf(context, noRevision), members: await members.list() };
-      },
+    asDiagnostic(
+      unary(
+        ["/etcdserverpb.Cluster/MemberList", "/v3/cluster/member/list"],
+        MemberListRequest,
+        MemberListResponse,
+        async ({ linearizable }, { context }) => {
+          if (linearizable) await newestRecords(clusterCallOf(context));
+          return { header: headerOf(context, noRevision), members: await members.list() };
+        },
+      ),
     ),
     unary(
       ["/etcdserverpb.Cluster/MemberAdd", "/v3/cluster/member/add"],

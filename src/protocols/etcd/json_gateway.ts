@@ -52,9 +52,13 @@ export class JsonGateway {
     for (const rpc of rpcs) for (const path of rpc.http) this.rpcs.set(path, rpc);
   }
 
+  rpcAt(path: string): Rpc | undefined {
+    return this.rpcs.get(path.replace(/^\/v3(?:alpha|beta)\//, "/v3/"));
+  }
+
   /** Serves a call. Returns null if `path` is not a call. */
   async answer(request: ServerRequest, path: string): Promise<ServerResponse | null> {
-    const rpc = this.rpcs.get(path.replace(/^\/v3(?:alpha|beta)\//, "/v3/"));
+    const rpc = this.rpcAt(path);
     if (rpc === undefined) return null;
     if (request.method !== "POST") return wrongMethod("POST");
     const { headers, client } = request;

@@ -31,7 +31,7 @@ import type { MessageOf } from "./proto/schema.ts";
 import { grpcCodes } from "../../net/http2/mod.ts";
 import { ensureRoot } from "./permission.ts";
 import { RangeReader } from "./ranges.ts";
-import { type Rpc, type Sink, streaming, type StreamReceiver, unary } from "./rpc.ts";
+import { asDiagnostic, type Rpc, type Sink, streaming, type StreamReceiver, unary } from "./rpc.ts";
 import { ProaError } from "../../lib/errors.ts";
 import { transferLeadership } from "../../service/cluster/leadership.ts";
 import { alarmRpc, alarmText, etcdAlarms } from "./alarms.ts";
@@ -49,11 +49,13 @@ const unreadBytesMax = 1024 * 1024;
 
 export function maintenanceService(compactions: Compactions): readonly Rpc[] {
   return [
-    unary(
-      ["/etcdserverpb.Maintenance/Status", "/v3/maintenance/status"],
-      StatusRequest,
-      StatusResponse,
-      async (_, { context }) => statusOf(context),
+    asDiagnostic(
+      unary(
+        ["/etcdserverpb.Maintenance/Status", "/v3/maintenance/status"],
+        StatusRequest,
+        StatusResponse,
+        async (_, { context }) => statusOf(context),
+      ),
     ),
     alarmRpc,
     // The memory of deleted values is reused at once, and the log releases its pages during compaction.

@@ -45,6 +45,8 @@ export interface UnaryRpc {
   readonly handle: (request: Record<string, unknown>, call: RpcCall) => Promise<Record<string, unknown>>;
   /** A fast path for gRPC, for calls where the general path is too slow. */
   readonly fast?: FastCall;
+  /** A probe is served before this node has caught up. A diagnostic is served if the cluster has failed to form. */
+  readonly purpose?: "probe" | "diagnostic";
 }
 
 /** Returns false, and does nothing, for a message that the fast path does not support. */
@@ -119,6 +121,14 @@ export function unary<Q extends Fields, S extends Fields>(
 ): UnaryRpc {
   const [path, ...http] = paths;
   return { kind: "unary", path, http, request, response, handle: handle as unknown as UnaryRpc["handle"] };
+}
+
+export function asProbe(rpc: UnaryRpc): UnaryRpc {
+  return { ...rpc, purpose: "probe" };
+}
+
+export function asDiagnostic(rpc: UnaryRpc): UnaryRpc {
+  return { ...rpc, purpose: "diagnostic" };
 }
 
 export function streaming<Q extends Fields, S extends Fields>(

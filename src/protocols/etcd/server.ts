@@ -115,7 +115,7 @@ export async function startEtcdServer(options: EtcdServerOptions): Promise<EtcdS
   const gate = new StartupGate(service, groupOf);
   const api = {
     gate,
-    methods: new Map(rpcs.map((rpc) => [rpc.path, gate.method(rpc.path, grpcMethodOf(rpc, contextOf))])),
+    methods: new Map(rpcs.map((rpc) => [rpc.path, gate.method(rpc, grpcMethodOf(rpc, contextOf))])),
     gateway: settings.hasGateway ? new JsonGateway(rpcs, receive, contextOf, service) : null,
     plain: { service, contextOf, scrape: scraper(metrics, settings.hasPublicMetrics ? "nothing" : "user") },
     traffic,
@@ -215,7 +215,7 @@ async function answer(request: ServerRequest, { gate, gateway, plain }: Api): Pr
   if (request.method === "OPTIONS") return new ServerResponse(null); // a CORS preflight needs only the headers
   const path = new URL(request.url).pathname;
   return (
-    (await gate.request(request, path)) ??
+    (await gate.request(request, path, gateway?.rpcAt(path))) ??
     (await gateway?.answer(request, path)) ??
     answerPlainPath(plain, request, path)
   );

@@ -8,10 +8,8 @@ import type { ServiceContext } from "../../service/context.ts";
 import { groupZero } from "../../service/group.ts";
 import { etcdError, statusOfError } from "./errors.ts";
 import { errorAnswer } from "./json_gateway.ts";
-import { refusedStream } from "./rpc.ts";
+import { refusedStream, type Rpc } from "./rpc.ts";
 import { requestTimeoutMs } from "./store_access.ts";
-
-const diagnostics = /\/(?:MemberList|Status|member\/list|maintenance\/status)$/;
 
 export class StartupGate {
   constructor(
@@ -19,14 +17,13 @@ export class StartupGate {
     private readonly groupOf: (call: CallHead) => GroupId | null,
   ) {}
 
-  /** Wraps the gRPC method at `path`. The client and the space of a call are resolved only after the wait. */
-  method(path: string, method: GrpcMethod): GrpcMethod {
-    if (path.startsWith("/grpc.health.")) return method;
+  /** Wraps the gRPC method of `rpc`. The client and the space of a call are resolved only after the wait. */
+  method(rpc: Rpc, method: GrpcMethod): GrpcMethod {
     if (method.kind === "unary")
       return {
         kind: "unary",
         call: (message, call) => {
-          if (this.isOpenFor(call) || this.mayDiagnose(path)) return method.call(message, call);
+          if (this.isOpenFor(call) || this.isExempt(rpc)) return method.call(message, call);
           const kept = new Uint8Array(message);
           let cancel: (() => void) | undefined;
           const stopWaiting = this.hold(call, kept.length, (status) => {
@@ -64,10 +61,14 @@ export class StartupGate {
   }
 
   /** Holds an HTTP request before its body is read. Resolves with the error response if the node does not catch up in time. */
-  async request({ headers, client }: ServerRequest, path: string): Promise<ServerResponse | null> {
+  async request(
+    { headers, client }: ServerRequest,
+    path: string,
+    rpc: Rpc | undefined,
+  ): Promise<ServerResponse | null> {
     const call = { client, metadata: (name: string) => headers.get(name) ?? headers.get(`grpc-metadata-${name}`) };
     const isGated = path === "/metrics" ? this.service.node.catchUpOf(groupZero) === "behind" : path.startsWith("/v3");
-    if (!isGated || this.isOpenFor(call) || this.mayDiagnose(path)) return null;
+    if (!isGated || this.isOpenFor(call) || this.isExempt(rpc)) return null;
     const status = await new Promise<GrpcStatus | null>((resolve) => this.hold(call, 0, resolve));
     return status && errorAnswer(status);
   }
@@ -76,10 +77,11 @@ export class StartupGate {
     return this.service.access.freshness.hasCaughtUp(this.groupOf(call) ?? groupZero);
   }
 
-  /** `etcdctl member list` and `endpoint status` also work in a cluster that has failed to form. */
-  private mayDiagnose(path: string): boolean {
+  private isExempt(rpc: Rpc | undefined): boolean {
+    const purpose = rpc?.kind === "unary" ? rpc.purpose : undefined;
+    if (purpose !== "diagnostic") return purpose === "probe";
     const { node, access } = this.service;
-    return diagnostics.test(path) && node.catchUpOf(groupZero) === "founding" && access.freshness.isCutOff;
+    return node.catchUpOf(groupZero) === "founding" && access.freshness.isCutOff;
   }
 
   private hold(call: CallHead, bytes: number, done: (status: GrpcStatus | null) => void): () => void {
