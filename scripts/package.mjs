@@ -24,7 +24,7 @@ function isInstalledElsewhere() {
 function build() {
   runNode(["scripts/run.mjs", process.argv[2] === "prepare" ? "page" : "install"]);
   rmSync(out, { recursive: true, force: true });
-  runNode(["node_modules/typescript/bin/tsc", "-p", "tsconfig.package.json"]);
+  runNode(["node_modules/@typescript/native/bin/tsc", "-p", "tsconfig.package.json"]);
   rewriteLazyImports();
   keepPublicTypes();
   const { version } = JSON.parse(readFileSync(join(root, "package.json"), "utf8"));

@@ -4,7 +4,15 @@ import { invalidCall } from "./outcomes.ts";
 
 /** A `typeof` name, "array", "signal", a list of allowed strings, or "checked" for a value that its consumer checks. */
 type FieldType =
-  "boolean" | "number" | "string" | "function" | "object" | "array" | "signal" | "checked" | readonly string[];
+  | "boolean"
+  | "number"
+  | "string"
+  | "function"
+  | "object"
+  | "array"
+  | "signal"
+  | "checked"
+  | readonly string[];
 export type Shape = Readonly<Record<string, FieldType>>;
 
 /** Every call accepts `consistency`, so that one options object can serve reads and writes. */

@@ -105,7 +105,8 @@ export type MembershipProposal =
 
 /** The result of a dry run of a membership change. */
 export type MembershipPlan =
-  { readonly ok: true; readonly after: Membership } | Exclude<MembershipProposal, { readonly ok: true }>;
+  | { readonly ok: true; readonly after: Membership }
+  | Exclude<MembershipProposal, { readonly ok: true }>;
 
 /** Why a membership change was rejected. Nothing was proposed. */
 export type MembershipRefusal =

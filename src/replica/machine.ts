@@ -71,7 +71,12 @@ export interface PayloadFormat {
  * - A function: the query continues in a later turn.
  */
 export type QueryResult =
-  "answered" | { readonly answeredAt: Index } | "needsLeader" | "tooLarge" | "unsettled" | QueryContinuation;
+  | "answered"
+  | { readonly answeredAt: Index }
+  | "needsLeader"
+  | "tooLarge"
+  | "unsettled"
+  | QueryContinuation;
 
 export type QueryContinuation = (answers: ByteWriter) => QueryResult;
 

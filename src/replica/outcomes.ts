@@ -37,7 +37,8 @@ export type WriteOutcome =
 
 /** The outcomes of a read. `answers` holds one encoded response per query and is valid only during the call. */
 export type ReadOutcome =
-  { readonly kind: "answered"; readonly answers: Uint8Array; readonly appliedIndex: Index } | Refusal;
+  | { readonly kind: "answered"; readonly answers: Uint8Array; readonly appliedIndex: Index }
+  | Refusal;
 
 /** The outcomes of a leadership transfer. */
 export type TransferOutcome =

@@ -203,8 +203,7 @@ export class Pipeline {
             () => this.authorizeAndRoute(attempt),
             (error: unknown) => {
               if (!(error instanceof ProaError)) throw error;
-              if (error.exit === 8)
-                attempt.done(failed(error)); // a denial is audited already
+              if (error.exit === 8) attempt.done(failed(error)); // a denial is audited already
               else this.fail(attempt, error);
             },
           )

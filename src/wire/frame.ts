@@ -44,7 +44,8 @@ export type DecodedFrame =
 
 /** What a frame's header reveals before the rest has arrived. */
 export type FrameStart =
-  { readonly kind: "ours"; readonly frameBytes: number } | { readonly kind: "foreign"; readonly reason: ForeignReason };
+  | { readonly kind: "ours"; readonly frameBytes: number }
+  | { readonly kind: "foreign"; readonly reason: ForeignReason };
 
 /** Everything up to the head. */
 export const frameHeaderBytes = 44;

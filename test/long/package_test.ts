@@ -79,7 +79,7 @@ test.skipIf(obstacle !== null)(
       writeFileSync(join(project, "program.ts"), program);
       cpSync(join(project, "node_modules", "proa", "examples", "raft"), project, { recursive: true });
       writeFileSync(join(project, "simulation.ts"), simulation);
-      const compiler = join(root, "node_modules", "typescript", "bin", "tsc");
+      const compiler = join(root, "node_modules", "typescript", "bin", "tsc6");
       const strict = [
         "--strict",
         "--module",

@@ -35,9 +35,11 @@ const utf8 = new TextEncoder();
 
 /** A write as its client saw it end; null while it waits. */
 export type WriteEnd =
-  { readonly kind: "applied"; readonly result: CommandResult } | Exclude<WriteOutcome, { kind: "applied" }>;
+  | { readonly kind: "applied"; readonly result: CommandResult }
+  | Exclude<WriteOutcome, { kind: "applied" }>;
 export type ReadEnd =
-  { readonly kind: "answered"; readonly answer: GetAnswer } | Exclude<ReadOutcome, { kind: "answered" }>;
+  | { readonly kind: "answered"; readonly answer: GetAnswer }
+  | Exclude<ReadOutcome, { kind: "answered" }>;
 
 export class TestCluster {
   readonly clock = new VirtualClock();

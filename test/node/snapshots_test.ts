@@ -186,8 +186,7 @@ describe("snapshots", () => {
     const random = seededRandom(1);
     for (let step = 0; step < 2000; step++) {
       const what = random.integer(0, 5);
-      if (what === 0)
-        for (let i = 0; i < 6; i++) cluster.put(cluster.node(1), `key ${i}`, "value"); // six entries in one write
+      if (what === 0) for (let i = 0; i < 6; i++) cluster.put(cluster.node(1), `key ${i}`, "value"); // six entries in one write
       else if (what === 1) disk.completeOne();
       else cluster.clock.runDeferred(); // one turn, and no more
       const index = cluster.node(1).status(0).snapshot_index;

@@ -46,8 +46,7 @@ describe("runs that hold", () => {
       child.stdout.setEncoding("utf8").on("data", (piece: string) => (printed += piece));
       const exit = once(child, "exit");
       const closed = once(child, "close");
-      if (jobs === 1)
-        await once(child.stderr, "data"); // it is under way
+      if (jobs === 1) await once(child.stderr, "data"); // it is under way
       else await until("two processes run", () => Promise.resolve(childrenOf(child.pid ?? 0).length === 2));
       process.kill(child.pid ?? 0, "SIGINT"); // Deno forgets the exit status of a child that it kills itself
       expect(await exit).toEqual([130, null]);

@@ -36,7 +36,8 @@ export function checkCode(source: Source): readonly Violation[] {
   });
   source.text.split("\n").forEach((line, index) => {
     // Comments and strings: the parser does not show the first.
-    const escape = /@ts-(ignore|nocheck|expect-error)|eslint-disable|prettier-ignore|\b(TODO|FIXME|XXX)\b/.exec(line);
+    const escape =
+      /@ts-(ignore|nocheck|expect-error)|(es|ox)lint-disable|(prettier|oxfmt)-ignore|\b(TODO|FIXME|XXX)\b/.exec(line);
     if (escape !== null) found.push(`${source.path}:${index + 1}: ${escape[0]} is not for product code`);
   });
   return found;

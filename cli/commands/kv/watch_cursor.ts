@@ -33,8 +33,7 @@ export class Cursor {
     this.isDirty = true;
     const isFirst = this.revision === null;
     this.revision = revision;
-    if (isFirst)
-      this.save(); // so that nothing is missed if this run ends before its first event
+    if (isFirst) this.save(); // so that nothing is missed if this run ends before its first event
     else if (!this.isTimed) {
       this.isTimed = true;
       setTimeout(() => {

@@ -54,8 +54,7 @@ export async function recoverNode({ data, servers, yes }: RecoverRequest, { runt
       ({ leftOut, alarm }) => leftOut.length > 0 || alarm !== null,
     );
     if (!yes) await confirm(risk, { data, servers, isAskable: canAsk(output) });
-    else if ((isDamaged || contents.missing.length > 0) && output.mode === "table")
-      err(`${risk}\n`); // even with --quiet
+    else if ((isDamaged || contents.missing.length > 0) && output.mode === "table") err(`${risk}\n`); // even with --quiet
     else output.note(risk);
 
     lock ??= lockDirectory({ runtime, directory });

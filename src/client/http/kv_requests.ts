@@ -12,7 +12,9 @@ export type Condition = { readonly kind: "absent" } | { readonly kind: "revision
 
 /** The lease of a put: an existing lease, a new lease with this TTL, or null for none. */
 export type Hanging =
-  { readonly kind: "lease"; readonly id: number } | { readonly kind: "ttl"; readonly ttl: string } | null;
+  | { readonly kind: "lease"; readonly id: number }
+  | { readonly kind: "ttl"; readonly ttl: string }
+  | null;
 
 export interface PutAnswer {
   readonly revision: number;

@@ -13,7 +13,8 @@ export interface Schema<Input = unknown, Output = Input> {
 }
 
 type Validation<Output> =
-  { readonly value: Output; readonly issues?: undefined } | { readonly issues: readonly Issue[] };
+  | { readonly value: Output; readonly issues?: undefined }
+  | { readonly issues: readonly Issue[] };
 
 interface Issue {
   readonly message: string;

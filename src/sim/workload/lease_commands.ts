@@ -25,7 +25,8 @@ export interface LeaseRequestCommand {
 
 /** The part of a command's result that concerns a lease. */
 export type LeaseAnswer =
-  ({ readonly kind: "granted" } & GrantedLease) | { readonly kind: "missing"; readonly id: number };
+  | ({ readonly kind: "granted" } & GrantedLease)
+  | { readonly kind: "missing"; readonly id: number };
 
 /** TTLs may be shorter than users can request, so that many leases expire within a run. */
 export function writeLeaseRequest(writer: ByteWriter, { request }: LeaseRequestCommand): void {

@@ -7,7 +7,9 @@ import type { Site } from "./site.ts";
 
 /** The outcome of a request, as its client sees it. */
 export type Ending =
-  { readonly kind: "done" } | { readonly kind: "refused"; readonly leader: Host | null } | { readonly kind: "lost" };
+  | { readonly kind: "done" }
+  | { readonly kind: "refused"; readonly leader: Host | null }
+  | { readonly kind: "lost" };
 
 /** The fields common to all requests. */
 export interface Question {
