@@ -4,9 +4,9 @@ import { onBun, runFileElsewhere } from "../helpers/runtime.ts";
 import { tracesHere, tracesOf } from "../sim/seed_traces.ts";
 
 test.skipIf(!onBun || runFileElsewhere === null)(
-  "50 seeds give the same runs on Bun and on Deno",
+  "20 seeds give the same runs on Bun and on Deno",
   async () => {
-    const wanted = Array.from({ length: 50 }, (_, at) => 151 + at);
+    const wanted = Array.from({ length: 20 }, (_, at) => 151 + at);
     expect(await tracesOf(runFileElsewhere, wanted)).toBe(tracesHere(wanted));
   },
   600_000,

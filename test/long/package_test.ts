@@ -56,7 +56,8 @@ export async function isTyped(): Promise<number> {
 
 /** The executables of Node.js that the registry has, and the one here. */
 async function nodesIn(project: string): Promise<readonly string[]> {
-  const versions = ["20", "22", "24"];
+  const here = execFileSync("node", ["--version"], { encoding: "utf8" });
+  const versions = ["20", "22", "24"].filter((version) => !here.startsWith(`v${version}.`));
   const install = (version: string): Promise<Finished> =>
     run("npm", ["install", ...quiet, "--prefix", join(project, "nodes", version), `node@${version}`], { cwd: project });
   await Promise.all(versions.map(install));

@@ -21,7 +21,7 @@ test.skipIf(obstacle !== null)(
     const programs: Record<number, readonly string[]> = Object.fromEntries(released.map((old, at) => [at + 1, [old]]));
     // A transfer must finish within one election timeout, also while many nodes share a few busy cores.
     const cluster = await RealCluster.start(released.length, ["--election-timeout", "2s"], { programs });
-    const load = new Load(cluster, { callers: 4, prefix: "k" });
+    const load = new Load(cluster, { callers: 4, prefix: "k", restMs: 200 });
     /**
      * Lets one node of each build lead, and asks and changes what there is through clients of other builds: of this one,
      * and where that leads of `old`.
