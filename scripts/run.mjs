@@ -20,9 +20,13 @@ const parallel = (perCore) => `--parallel=${perCore * availableParallelism()}`;
 const tests = ["test", "--timings=test/timings.json", "--timeout=60000"];
 /**
  * Most processes that tests start are short-lived, so code must run more often than usual before the JIT
- * optimizes it. This saves a tenth of the CPU time.
+ * optimizes it. This saves about a fifth of the CPU time.
  */
-const seldomCompiled = { BUN_JSC_thresholdForJITAfterWarmUp: "2000", BUN_JSC_thresholdForOptimizeAfterWarmUp: "10000" };
+const seldomCompiled = {
+  BUN_JSC_thresholdForJITAfterWarmUp: "2000",
+  BUN_JSC_thresholdForOptimizeAfterWarmUp: "10000",
+  BUN_JSC_thresholdForFTLOptimizeAfterWarmUp: "1000000",
+};
 /** An exception that a node would only log and count fails the test. */
 const testEnvironment = { ...seldomCompiled, TEST_PROA_CRASH_ON_INTERNAL_ERROR: "1" };
 const [verb, ...rest] = process.argv.slice(2);
