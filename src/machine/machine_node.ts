@@ -166,13 +166,11 @@ export class MachineNode {
 
   status(): ReplicaStatus {
     const { raft, machine, metrics } = this.group;
-    const now = this.ports.clock.now();
     return replicaStatus({
       options: this.config,
       group: 0,
       boot: raft.view.boot,
-      uptimeMs: now - this.startedAt,
-      now,
+      uptimeMs: this.ports.clock.now() - this.startedAt,
       raft: raft.view,
       machine,
       servers: this.servers,

@@ -280,7 +280,6 @@ export class Node implements NodeService {
       group,
       boot: this.boot,
       uptimeMs: this.clock.now() - this.startedAt,
-      now: this.clock.now(),
       raft: this.groupOf(group).raft.view,
       machine: this.groupOf(group).machine,
       servers: this.servers,

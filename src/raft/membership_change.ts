@@ -87,11 +87,11 @@ function refusalOfVoters(state: RaftState, leader: Leader, voters: readonly Node
   return heard.length < majority(voters.length) ? { reason: "notReady", nodes: [] } : null;
 }
 
-/** Whether `id` responded within the silence timeout. */
+/** Whether `id` responded within the silence timeout. A lost peer does not count again if that timeout grows. */
 function isThere(state: RaftState, leader: Leader, id: NodeId): boolean {
   if (id === state.id) return true;
   const progress = leader.progress.get(id);
-  return progress !== undefined && state.now - progress.contactAt < state.silenceMs;
+  return progress !== undefined && !progress.isLost && state.now - progress.contactAt < state.silenceMs;
 }
 
 /**

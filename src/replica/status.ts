@@ -77,7 +77,7 @@ export interface PeerStatus {
    * both cases it no longer counts. `unreadable`: its version is too old for the next entry.
    */
   readonly state: "probe" | "replicate" | "snapshot" | "reverted" | "refused" | "unreadable";
-  /** Whether the peer responded within the silence timeout: one election timeout, or more after delays. */
+  /** False from the heartbeat at which the peer has been silent for the silence timeout, until it responds. */
   readonly active: boolean;
 }
 
@@ -87,7 +87,6 @@ export interface StatusSources {
   readonly group: GroupId;
   readonly boot: number;
   readonly uptimeMs: Millis;
-  readonly now: Millis;
   readonly raft: Readonly<RaftState>;
   readonly machine: Machine;
   readonly servers: readonly Server[];
@@ -130,14 +129,14 @@ export function replicaStatus(node: StatusSources): ReplicaStatus {
     unreadable: raft.unreadable === null ? null : `entry ${raft.unreadable.index}: ${raft.unreadable.reason}`,
     accepts_strangers: options.acceptsStrangers?.() ?? false,
     servers: node.servers,
-    peers: peers(raft, node.now),
+    peers: peers(raft),
     load: { reads: counted.reads, commits: counted.commits.cumulative() },
     transport: { kind: options.transportKind, key: options.clusterKey, ...node.counters },
   };
 }
 
-function peers(raft: Readonly<RaftState>, now: Millis): readonly PeerStatus[] {
-  const { role, log, silenceMs, rests } = raft;
+function peers(raft: Readonly<RaftState>): readonly PeerStatus[] {
+  const { role, log } = raft;
   if (role.kind !== "leader") return [];
   return [...role.progress].map(([id, progress]) => {
     assert(progress.matchIndex <= log.lastIndex, "a follower matches beyond the leader's log");
@@ -148,7 +147,7 @@ function peers(raft: Readonly<RaftState>, now: Millis): readonly PeerStatus[] {
       lag: log.lastIndex - progress.matchIndex,
       rtt_ms: progress.rttMs === null ? null : Math.round(progress.rttMs * 100) / 100,
       state: stateOf(progress),
-      active: rests ? !progress.isLost : now - progress.contactAt < silenceMs,
+      active: !progress.isLost,
     };
   });
 }

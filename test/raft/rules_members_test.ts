@@ -49,6 +49,18 @@ test("M8 a change that would leave fewer live voters than a quorum is refused", 
   expect(membersAt(cluster, 1)).toBe("1 2");
 });
 
+test("M8 a voter that was lost does not count again when delays extend the silence timeout", () => {
+  const cluster = led({ voters: 3, limits: { silenceTimeoutsMax: 5 } });
+  cluster.crash(3);
+  // The third delay extends the timeout.
+  for (let i = 0; i < 3; i++) {
+    cluster.run(1000);
+    cluster.raft(1).ranLate(4000, cluster.now);
+  }
+  expect(cluster.raft(1).view.silenceMs).toBeGreaterThan(cluster.now - cluster.progress(1, 3).contactAt);
+  expect(refusal(cluster, 1, [1, 3])).toBe("quorumLost 3");
+});
+
 test("M8 a new leader does not count on a voter that has not responded to it", () => {
   const cluster = new Cluster({ voters: 3 });
   cluster.crash(3);
