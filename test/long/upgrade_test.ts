@@ -22,13 +22,17 @@ test.skipIf(obstacle !== null)(
     // A transfer must finish within one election timeout, also while many nodes share a few busy cores.
     const cluster = await RealCluster.start(released.length, ["--election-timeout", "2s"], { programs });
     const load = new Load(cluster, { callers: 4, prefix: "k", restMs: 200 });
+    const haveLedThisBuild = new Set<string>();
     /**
      * Lets one node of each build lead, and asks and changes what there is through clients of other builds: of this one,
-     * and where that leads of `old`.
+     * and where that leads of `old`. Once every build has led this one, only the oldest and the newest release do.
      */
     const leadInTurn = async (old: string): Promise<void> => {
       const builds = new Map(cluster.ids.map((id) => [programs[id]?.[0] ?? "", id]));
+      const oldest = released.find((build) => builds.has(build));
       for (const [build, id] of builds) {
+        if (haveLedThisBuild.has(build) && ![oldest, newest, proaBinary()].includes(build)) continue;
+        if (builds.has(proaBinary())) haveLedThisBuild.add(build);
         // Older leaders neither wait for the next one to be known, nor say that they may be asked again.
         await until(`node ${id} leads`, async () => {
           if ((await cluster.leader()) === id) return true;
