@@ -4,10 +4,12 @@
  * A source has an allowance of wrong passwords. While it lasts, an attempt gets an **open** check, whose verdict the
  * client receives at once. Afterwards attempts wait, and one for each user name at a time gets a **silent** check: a
  * right password is accepted, and a wrong password keeps waiting like an attempt that was not checked. The cache of right
- * passwords is consulted only within a check, so it answers no guess that is not counted.
+ * passwords is consulted only within a check, so it answers no guess that is not counted. If the guessing at one name
+ * continues, only repeated passwords may wait ({@link GuessedNames}).
  */
 import { createHmac, randomBytes } from "node:crypto";
 import { ProaError } from "../lib/errors.ts";
+import { GuessedNames, remember } from "./guessed_names.ts";
 import { isPassword } from "./passwords.ts";
 import type { User } from "./rules.ts";
 
@@ -33,17 +35,19 @@ const waitingMax = { node: 8192, source: 1024, credentialsLength: 2048 };
 /** Equal passwords share an attempt, so this also bounds the guesses that can match the attempt of another client. */
 const attemptsOfNameMax = 64;
 const sourcesMax = 10_000;
-/** The size of each cache. Its entries are digests under a key that only this process has. */
-const rememberedMax = 10_000;
 
-/** One name and password from one source, with the requests that wait for its verdict. */
-interface Attempt {
+/** One name and password from one source. */
+interface Credentials {
   readonly name: string;
   readonly password: string;
   readonly user: User | undefined;
   readonly memo: string;
   /** `memo` with the source. */
   readonly key: string;
+}
+
+/** Credentials, with the requests that wait for their verdict. */
+interface Attempt extends Credentials {
   readonly firstAskedAt: number;
   state: "waiting" | "triedSilently" | "open";
   /** Oldest first. */
@@ -69,6 +73,7 @@ interface Source {
 
 export class PasswordChecks {
   private readonly key = randomBytes(32);
+  /** Right passwords, as digests under a key that only this process has. */
   private readonly remembered = new Map<string, true>();
   /** Wrong passwords by source. Repeating one is no new guess, so an outdated client does not slow down its host. */
   private readonly rejected = new Map<string, true>();
@@ -76,6 +81,7 @@ export class PasswordChecks {
   private readonly refused = new Map<string, { readonly firstAskedAt: number; readonly until: number }>();
   private readonly sources = new Map<string, Source>();
   private readonly waitingSources = new Set<Source>();
+  private readonly guessedNames: GuessedNames;
   private requests = 0;
   private isTickScheduled = false;
 
@@ -83,24 +89,56 @@ export class PasswordChecks {
   constructor(
     private readonly now: () => number,
     private readonly later: (callback: () => void) => void = (callback) => void setTimeout(callback, tickMs),
-  ) {}
+  ) {
+    this.guessedNames = new GuessedNames(now);
+  }
 
   /** `user` is undefined if the name is unknown. Rejecting an unknown name takes as long as rejecting a password. */
-  check(name: string, password: string, user: User | undefined, from: string): Promise<PasswordCheck> {
+  async check(name: string, password: string, user: User | undefined, from: string): Promise<PasswordCheck> {
     const since = user?.since ?? 0;
     const memo = createHmac("sha256", this.key).update(`${since}\n${name}\n${password}`).digest("base64");
     const key = `${from} ${memo}`;
-    if (this.rejected.has(key)) return Promise.resolve({ kind: "wrong", isSlowed: false });
+    if (this.rejected.has(key)) return { kind: "wrong", isSlowed: false };
     const source = this.sourceOf(from);
+    const credentials = { name, password, user, memo, key };
+    const needsFilter = this.allowance(source) < 1 || this.guessedNames.isActive;
+    if (needsFilter && !(await this.passesFilter(source, credentials))) return { kind: "barred" };
+    const check = await this.queue(source, credentials);
+    if (check.kind === "right") this.guessedNames.markRecent(key);
+    return check;
+  }
+
+  private async passesFilter(source: Source, credentials: Credentials): Promise<boolean> {
+    const { guessedNames } = this;
+    const guesses = guessedNames.of(source.from, credentials.name);
+    if (!guessedNames.isGuessed(guesses)) {
+      if (this.allowance(source) < 1) guessedNames.lookUp(guesses, credentials.key);
+      return true;
+    }
+    const at = guessedNames.reserveLookup(guesses, this.mayWait(source, credentials) ? waitMs : 0);
+    if (at === null) return false;
+    this.count(source, 1);
+    while (this.now() < at) await new Promise<void>((resolve) => this.later(resolve));
+    this.count(source, -1);
+    return guessedNames.lookUp(guesses, credentials.key);
+  }
+
+  private mayWait(source: Source, { name, password }: Credentials): boolean {
+    return (
+      this.requests < waitingMax.node &&
+      source.requests < waitingMax.source &&
+      name.length + password.length <= waitingMax.credentialsLength
+    );
+  }
+
+  private queue(source: Source, credentials: Credentials): Promise<PasswordCheck> {
+    const { name, key } = credentials;
     if (attemptsOfName(source, name) >= attemptsOfNameMax) return Promise.resolve(this.refusal(source));
     const now = this.now();
     const place = this.refused.get(key);
     const firstAskedAt = place !== undefined && place.until > now ? place.firstAskedAt : now;
-    const attempt = source.attempts.get(key) ?? { name, password, user, memo, key, firstAskedAt, ...unchecked() };
-    const mayWait =
-      this.requests < waitingMax.node &&
-      source.requests < waitingMax.source &&
-      name.length + password.length <= waitingMax.credentialsLength;
+    const attempt = source.attempts.get(key) ?? { ...credentials, firstAskedAt, ...unchecked() };
+    const mayWait = this.mayWait(source, credentials);
     if (!mayWait && attempt.state !== "open" && attempt.requests.length > 0)
       return Promise.resolve(this.refusal(source));
     return new Promise((resolve) => {
@@ -269,10 +307,4 @@ function nextSilent({ attempts, silentAtOfName }: Source, now: number): Attempt 
     if (isDue && firstAskedAt < (oldest?.firstAskedAt ?? Infinity)) oldest = attempt;
   }
   return oldest;
-}
-
-function remember<T>(cache: Map<string, T>, key: string, value: T): void {
-  cache.set(key, value);
-  const [first] = cache.keys();
-  if (cache.size > rememberedMax && first !== undefined) cache.delete(first);
 }

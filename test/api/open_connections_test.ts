@@ -65,3 +65,28 @@ test("a client without a certificate loses access when users are disabled in a c
     expect(new Set(problems(caller))).toEqual(new Set(["UNAUTHORIZED"]));
   expect(problems(certified)).toEqual([null, null, null]);
 });
+
+test("a password that gets no verdict is tried once for each request of a connection", () =>
+  withCluster(1, async (cluster) => {
+    await enableUsers(cluster);
+    let now = 0;
+    const at = (time: number, callback: () => void) => systemClock.at(systemClock.now() + time - now, callback);
+    const access = new Access({
+      node: cluster.one.node,
+      clock: { ...systemClock, now: () => now, at },
+      limits: defaultServiceLimits,
+    });
+    const guess = (n: number) => access.identityOfPassword("root", `guess ${n}`, "proxy");
+    for (let n = 0; n < 10; n++) await guess(n);
+    const waiting = [10, 11, 12, 13, 14].map(guess);
+    const caller = new Caller("proxy", { ...basic("root"), commonName: null });
+    await access.identify(caller);
+    now += 5000; // the guesses end
+    await Promise.all(waiting);
+    now += 5000; // the address may send another password
+    await access.renew(caller);
+    expect(access.problemWithNeed(caller, "user")?.code).toBe("OVERLOADED");
+    await access.renew(caller);
+    expect(access.problemWithNeed(caller, "user")).toBe(null);
+    access.freshness.stop();
+  }));

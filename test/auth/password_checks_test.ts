@@ -103,6 +103,62 @@ test("a cached password among many guesses gets no verdict, at one name or acros
   }
 });
 
+/** Sends a new guess at `name` whenever the previous one has ended, and returns how many have ended. */
+function guesser(proxy: Proxy, name: string): () => number {
+  let sent = 0;
+  let last: { kind?: string } = { kind: "none" };
+  return () => {
+    if (last.kind !== undefined) last = proxy.ask(name, `guess ${sent++}`);
+    return sent - 1;
+  };
+}
+
+for (const name of ["ada", "unknown"]) {
+  test(`continued guesses at the name ${name} are refused without a check`, async () => {
+    const proxy = new Proxy();
+    await proxy.useUpAllowance();
+    const guess = guesser(proxy, name);
+    await proxy.pass(16_000, guess);
+    const [ended, verdicts] = [guess(), proxy.count("wrong")];
+    await proxy.pass(5000, guess);
+    expect(guess() - ended).toBeGreaterThanOrEqual(20);
+    expect(proxy.count("wrong")).toBe(verdicts);
+  });
+}
+
+test("at a guessed name, a new client signs in when it retries, and a recent client at once", async () => {
+  for (const [from, first] of [
+    ["elsewhere", "barred"],
+    ["proxy", "right"],
+  ]) {
+    const proxy = new Proxy();
+    proxy.ask("ada", "right", from);
+    await proxy.settle();
+    proxy.verdicts.length = 0;
+    await proxy.useUpAllowance();
+    const guess = guesser(proxy, "ada");
+    await proxy.pass(40_000, guess);
+    const logins = [];
+    for (let i = 0; i < 2; i++) {
+      logins.push(proxy.ask("ada", "right"));
+      await proxy.pass(500, guess);
+    }
+    expect(logins).toEqual([{ kind: first }, { kind: "right" }]);
+  }
+});
+
+test("guesses are compared with the password of a recent client at a bounded rate", async () => {
+  const proxy = new Proxy();
+  proxy.ask("ada", "right");
+  await proxy.settle();
+  proxy.verdicts.length = 0;
+  await proxy.useUpAllowance();
+  for (let i = 0; i < 200; i++) proxy.ask("ada", `guess ${i}`);
+  const hit = proxy.ask("ada", "right");
+  await proxy.pass(8000);
+  expect(hit.kind).toBe("barred");
+});
+
 test("many users of one source can sign in at once", async () => {
   const proxy = new Proxy();
   for (let i = 0; i < 100; i++) proxy.ask(`user ${i}`, "right");

@@ -183,6 +183,8 @@ export class Access {
   private async renewNow(caller: Caller): Promise<void> {
     await this.catchUp();
     if (caller.checkedBy !== this.rules && !(this.rightsOf(caller) instanceof Rights)) await this.identify(caller);
+    // A password without a verdict is tried again for the next request. Within one request it would look like a retry.
+    if (caller.identity.kind === "nobody" && caller.identity.passing === true) caller.checkedBy = null;
   }
 
   /**
@@ -212,9 +214,8 @@ export class Access {
   async identify(caller: Caller): Promise<void> {
     const { rules } = this;
     if (!rules.enabled) return;
-    const identity = await this.identityOf(caller);
-    caller.identity = identity;
-    caller.checkedBy = identity.kind === "nobody" && identity.passing === true ? null : rules;
+    caller.identity = await this.identityOf(caller);
+    caller.checkedBy = rules;
   }
 
   /** The client for which `sender` forwards a request, as identified by the delegation token `proof`; anonymous without one. */
