@@ -77,6 +77,7 @@ export class GuessedNames {
 /** Adds an entry to a bounded cache, and evicts the oldest entry if the cache is full. */
 export function remember<T>(cache: Map<string, T>, key: string, value: T): void {
   cache.set(key, value);
+  if (cache.size <= entriesMax) return;
   const [first] = cache.keys();
-  if (cache.size > entriesMax && first !== undefined) cache.delete(first);
+  if (first !== undefined) cache.delete(first);
 }
