@@ -153,6 +153,8 @@ test("guesses are compared with the password of a recent client at a bounded rat
   await proxy.settle();
   proxy.verdicts.length = 0;
   await proxy.useUpAllowance();
+  for (let i = 0; i < 5; i++) proxy.ask("ada", `early ${i}`);
+  await proxy.pass(5000); // these end, so that only the pacing can refuse the hit
   for (let i = 0; i < 200; i++) proxy.ask("ada", `guess ${i}`);
   const hit = proxy.ask("ada", "right");
   await proxy.pass(8000);
