@@ -9,7 +9,7 @@ import { ByteWriter } from "../src/lib/byte_writer.ts";
 import { entryChecksum } from "../src/lib/checksum.ts";
 import { Store } from "../src/kv/mod.ts";
 import { storeFormat } from "../src/node/store_machine.ts";
-import { Batcher } from "../src/replica/batcher.ts";
+import { Batcher } from "../src/driver/batcher.ts";
 import { newMembership } from "../src/raft/mod.ts";
 import { openBunSqlite } from "../src/runtime/bun_sqlite.ts";
 import { openSqliteStorage } from "../src/storage/sqlite.ts";

@@ -2,8 +2,8 @@
 import { RequestCounts } from "../../src/service/metrics/request_counts.ts";
 import { KeySpace } from "../../src/kv/key_space.ts";
 import { Durations } from "../../src/lib/duration_histogram.ts";
-import { GroupMetrics } from "../../src/replica/group_metrics.ts";
-import { HostedGroup } from "../../src/replica/hosted_group.ts";
+import { GroupMetrics } from "../../src/driver/group_metrics.ts";
+import { HostedGroup } from "../../src/driver/hosted_group.ts";
 import { RaftState } from "../../src/raft/state.ts";
 import { bunRuntime } from "../../src/runtime/bun.ts";
 import type { SqliteDatabase } from "../../src/runtime/runtime.ts";

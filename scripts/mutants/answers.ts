@@ -18,7 +18,7 @@ export const answersMutants: readonly Mutant[] = [
     replace: "leader.reads.start({ round: leader.round - 1, index: state.log.commitIndex, startedAt: state.now });",
   }),
   mutant("read answered before its index is applied", {
-    file: "src/replica/read_queue.ts",
+    file: "src/driver/read_queue.ts",
     find: "if (group.index > appliedIndex) later.push(group);",
     replace: "if (group.index > Infinity * appliedIndex) later.push(group);",
   }),
@@ -30,18 +30,18 @@ export const answersMutants: readonly Mutant[] = [
   mutant(
     "waiter keyed by index only",
     {
-      file: "src/replica/waiters.ts",
+      file: "src/driver/waiters.ts",
       find: "return first?.id.index === index && first.id.term === term;",
       replace: "return first?.id.index === index && term > 0;",
     },
     {
-      file: "src/replica/waiters.ts",
+      file: "src/driver/waiters.ts",
       find: "if (first.id.term !== id.term) {",
       replace: "if (first.id.term < 0) {",
     },
   ),
   mutant("lost leadership refuses what is in the log", {
-    file: "src/replica/waiters.ts",
+    file: "src/driver/waiters.ts",
     find: 'for (const part of waiter.parts) part.done({ kind: "unknown", reason });',
     replace: 'for (const part of waiter.parts) part.done({ kind: "notApplied", reason: "notLeader", leader: null });',
   }),

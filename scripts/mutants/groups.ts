@@ -5,18 +5,18 @@ export const groupsMutants: readonly Mutant[] = [
   mutant(
     "a write of one group lets go the promises of another",
     {
-      file: "src/replica/hosted_group.ts",
+      file: "src/driver/hosted_group.ts",
       find: "/** How long writing a commit marker may be delayed, in milliseconds. */",
       replace:
         "const shared = new WeakMap();\nconst sharedOf = (node: Transport): RingQueue<{ seq: number; messages: readonly Message[] }> => {\n  if (!shared.has(node)) shared.set(node, new RingQueue());\n  return shared.get(node);\n};\n/** Milliseconds. */",
     },
     {
-      file: "src/replica/hosted_group.ts",
+      file: "src/driver/hosted_group.ts",
       find: "const { group, confirmed, promised } = this;",
       replace: "const { group, confirmed } = this;\n    const promised = sharedOf(this.ports.transport);",
     },
     {
-      file: "src/replica/hosted_group.ts",
+      file: "src/driver/hosted_group.ts",
       find: "if (write.thenSend.length > 0) this.promised.push(",
       replace: "if (write.thenSend.length > 0) sharedOf(this.ports.transport).push(",
     },

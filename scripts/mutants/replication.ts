@@ -81,7 +81,7 @@ export const replicationMutants: readonly Mutant[] = [
       replace: "",
     },
     {
-      file: "src/replica/hosted_group.ts",
+      file: "src/driver/hosted_group.ts",
       find: "return promises.some(isOld) ? promises.filter((message) => !isOld(message)) : promises;",
       replace: "return isOld ? promises : [];",
     },

@@ -23,12 +23,12 @@ export const slicesMutants: readonly Mutant[] = [
     replace: "",
   }),
   mutant("entries overtake a heavy one", {
-    file: "src/replica/applier.ts",
+    file: "src/driver/applier.ts",
     find: "if (!machine.apply(entry, this.results)) return;",
     replace: "machine.apply(entry, this.results);",
   }),
   mutant("a snapshot is taken of a part of an entry", {
-    file: "src/replica/snapshotter.ts",
+    file: "src/driver/snapshotter.ts",
     find: "if (machine.isApplying) return;",
     replace: "",
   }),

@@ -5,31 +5,31 @@ export const snapshotsMutants: readonly Mutant[] = [
   mutant(
     "log compacted before the snapshot is durable",
     {
-      file: "src/replica/snapshotter.ts",
+      file: "src/driver/snapshotter.ts",
       find: "writer.commit(); // only now may the log be compacted (rule S1)",
       replace: "Object.assign(this, { late: writer });",
     },
     {
-      file: "src/replica/snapshotter.ts",
+      file: "src/driver/snapshotter.ts",
       find: "    this.tidy(raft);\n    if (this.taking",
       replace:
         "    this.tidy(raft);\n    const { late } = this as { late?: SnapshotWriter };\n    late?.commit();\n    Object.assign(this, { late: undefined });\n    if (this.taking",
     },
   ),
   mutant("old snapshot removed before the new one is recorded", {
-    file: "src/replica/snapshotter.ts",
+    file: "src/driver/snapshotter.ts",
     find: "this.recording.push({ seq, name });",
     replace: "this.ports.store.removeAllBut(this.group, [name]);",
   }),
   mutant("start keeps the snapshots that a power cut brought back", {
-    file: "src/replica/snapshotter.ts",
+    file: "src/driver/snapshotter.ts",
     find: "store.removeAllBut(this.group, index === 0 ? [] : [name]);",
     replace: "",
   }),
   mutant(
     "snapshot says that it holds what is committed",
     {
-      file: "src/replica/snapshotter.ts",
+      file: "src/driver/snapshotter.ts",
       find: "const index = machine.appliedIndex;",
       replace: "const index = log.commitIndex;",
     },
@@ -68,7 +68,7 @@ export const snapshotsMutants: readonly Mutant[] = [
     },
   ),
   mutant("snapshot that the log has overtaken is installed", {
-    file: "src/replica/snapshotter.ts",
+    file: "src/driver/snapshotter.ts",
     find: "if (isLast && !raft.canInstall(snapshot)) {",
     replace: "if (isLast && !raft.canInstall(snapshot) && raft.view.term < 0) {",
   }),
@@ -78,7 +78,7 @@ export const snapshotsMutants: readonly Mutant[] = [
     replace: "if (this.matchIndex + 1 < firstIndex + Infinity) return news;",
   }),
   mutant("request for an entry in a snapshot waits for ever", {
-    file: "src/replica/group.ts",
+    file: "src/driver/group.ts",
     find: "this.writes.onSkipped(this.machine.appliedIndex);",
     replace: "this.raft.view.log.hasPendingWrites;",
   }),

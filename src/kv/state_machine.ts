@@ -3,7 +3,7 @@ import type { Rules } from "../auth/rules.ts";
 import type { ByteWriter } from "../lib/byte_writer.ts";
 import type { Steps } from "../lib/steps.ts";
 import type { Entry, Index } from "../raft/mod.ts";
-import type { ImageSink, ImageSource } from "../replica/mod.ts";
+import type { ImageSink, ImageSource } from "../driver/mod.ts";
 import type { LeaseIndex, LeaseListener, LeaseTime } from "./leases.ts";
 import type { LongRead } from "./long_read.ts";
 import type { CursorRange, RangeCursor } from "./range_cursor.ts";

@@ -6,7 +6,7 @@
  */
 import { ByteReader } from "../lib/byte_reader.ts";
 import { ByteWriter } from "../lib/byte_writer.ts";
-import type { PayloadFormat } from "../replica/mod.ts";
+import type { PayloadFormat } from "../driver/mod.ts";
 
 /** Identifies a batch, so that a retransmission is applied only once. */
 export interface BatchId {

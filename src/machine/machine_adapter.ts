@@ -3,7 +3,7 @@ import { ByteReader } from "../lib/byte_reader.ts";
 import { crc32 } from "../lib/checksum.ts";
 import { CorruptError, UnknownVersionError } from "../lib/errors.ts";
 import type { Entry, Index } from "../raft/mod.ts";
-import type { ImageSink, ImageSource, Machine } from "../replica/mod.ts";
+import type { ImageSink, ImageSource, Machine } from "../driver/mod.ts";
 import { type BatchId, type EncodedCommand, machineFormat, readBatch } from "./batch.ts";
 import { messagePack } from "./codec.ts";
 import { isIterator, RecordSink, RecordSource } from "./records.ts";

@@ -20,7 +20,7 @@ import {
   replicaStatus,
   type TransferOutcome,
   Turns,
-} from "../replica/mod.ts";
+} from "../driver/mod.ts";
 import { type EncodedCommand, noRequestId, readBatch } from "./batch.ts";
 import { checkCommandDepth, messagePack } from "./codec.ts";
 import { MachineAdapter } from "./machine_adapter.ts";

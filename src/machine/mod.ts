@@ -1,4 +1,4 @@
-/** An application's state machine on the driver (`src/replica`): the deterministic part of `proa/raft`. */
+/** An application's state machine on the driver (`src/driver`): the deterministic part of `proa/raft`. */
 export { commandsOfPayload } from "./batch.ts";
 export { messagePack } from "./codec.ts";
 export { createMachine } from "./create_machine.ts";

@@ -5,7 +5,7 @@
 import { assert } from "../lib/assert.ts";
 import { RingQueue } from "../lib/ring_queue.ts";
 import type { Millis } from "../raft/mod.ts";
-import type { Clock } from "../replica/mod.ts";
+import type { Clock } from "../driver/mod.ts";
 import { type BatchId, commandBytes, encodeBatch, type EncodedCommand } from "./batch.ts";
 import type { OutcomeListener } from "./machine_adapter.ts";
 import type { NotAppliedReason, Outcome } from "./types.ts";

@@ -2,7 +2,7 @@
 import { u32At } from "../lib/byte_reader.ts";
 import { ByteWriter } from "../lib/byte_writer.ts";
 import { CorruptError, UnknownVersionError } from "../lib/errors.ts";
-import type { ImageSink, ImageSource } from "../replica/mod.ts";
+import type { ImageSink, ImageSource } from "../driver/mod.ts";
 import { formatVersion } from "./batch.ts";
 
 /** Whether a snapshot is an iterator of parts. Arrays and maps are single values. */

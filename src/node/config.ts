@@ -1,5 +1,5 @@
 /** The settings that a node of the store starts with. */
-import type { ReplicaConfig } from "../replica/mod.ts";
+import type { ReplicaConfig } from "../driver/mod.ts";
 import type { NodeLimits } from "./options.ts";
 
 export interface NodeConfig extends ReplicaConfig {

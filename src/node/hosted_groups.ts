@@ -23,7 +23,7 @@ import {
 import type { NewGroup } from "../storage/mod.ts";
 import type { Space } from "../wire/mod.ts";
 import type { NodeConfig } from "./config.ts";
-import { Group, HostedGroup } from "../replica/mod.ts";
+import { Group, HostedGroup } from "../driver/mod.ts";
 import type { NodePorts } from "./ports.ts";
 import { StoreMachine } from "./store_machine.ts";
 

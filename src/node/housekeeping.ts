@@ -3,7 +3,7 @@ import type { StateMachine } from "../kv/mod.ts";
 import { ByteWriter } from "../lib/byte_writer.ts";
 import { writeCompact, levelOf } from "../wire/mod.ts";
 import type { Millis } from "../raft/mod.ts";
-import type { Propose } from "../replica/mod.ts";
+import type { Propose } from "../driver/mod.ts";
 import type { PageHolds } from "./page_holds.ts";
 
 export class Housekeeping {

@@ -15,7 +15,7 @@ import { DeadlineHeap, type Due } from "../lib/deadline_heap.ts";
 import type { LeaseClock, LeaseListener, LeaseTime, StateMachine } from "../kv/mod.ts";
 import type { Millis } from "../raft/mod.ts";
 import { type LeaseCheckpoint, writeLease } from "../wire/mod.ts";
-import type { Propose } from "../replica/mod.ts";
+import type { Propose } from "../driver/mod.ts";
 
 /** The maximum interval between checkpoints, which is otherwise half of the TTL. Milliseconds. */
 const checkpointIntervalMsMax = 5 * 60_000;

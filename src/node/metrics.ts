@@ -3,7 +3,7 @@ import type { StateMachine, StoreMemory } from "../kv/mod.ts";
 import type { Durations } from "../lib/duration_histogram.ts";
 import type { NodeId, RaftState } from "../raft/mod.ts";
 import type { Transport } from "../transport/mod.ts";
-import { type GroupMetrics, type PeerLoad, peerLoads } from "../replica/mod.ts";
+import { type GroupMetrics, type PeerLoad, peerLoads } from "../driver/mod.ts";
 
 export interface NodeMetrics {
   readonly counted: Pick<GroupMetrics, "leaderChanges" | "failedWrites" | "reads" | "commits" | "applies">;

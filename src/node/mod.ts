@@ -1,5 +1,5 @@
 /**
- * The key-value store (`src/kv`) on the driver (`src/replica`).
+ * The key-value store (`src/kv`) on the driver (`src/driver`).
  *
  * | topic | file |
  * |---|---|
@@ -10,7 +10,7 @@
  * | one group per space | `hosted_groups.ts`, `space_keeper.ts`, `space_members.ts`, `node_heartbeats.ts` |
  */
 export type { LeaseIndex, RangeCursor } from "../kv/mod.ts";
-export { targetOf } from "../replica/mod.ts";
+export { targetOf } from "../driver/mod.ts";
 export type {
   CatchUpState,
   Clock,
@@ -25,7 +25,7 @@ export type {
   TransferOutcome,
   WriteCheck,
   WriteOutcome,
-} from "../replica/mod.ts";
+} from "../driver/mod.ts";
 export type { NodeConfig } from "./config.ts";
 export { type NodeHealth, unmonitored } from "./health.ts";
 export type { NodeMetrics } from "./metrics.ts";

@@ -9,7 +9,7 @@ import type { CursorRange, LeaseIndex, RangeCursor, Records, Spaces, StateMachin
 import { Durations } from "../lib/duration_histogram.ts";
 import type { Steps } from "../lib/steps.ts";
 import type { GroupId, Membership, NodeId, RaftState, Server } from "../raft/mod.ts";
-import type { CatchUpState } from "../replica/mod.ts";
+import type { CatchUpState } from "../driver/mod.ts";
 import {
   addressBook,
   assertLimits,
@@ -24,7 +24,7 @@ import {
   Turns,
   type WriteOutcome,
   type WriteRequest,
-} from "../replica/mod.ts";
+} from "../driver/mod.ts";
 import type { Transport } from "../transport/mod.ts";
 import type { NodeConfig } from "./config.ts";
 import { type NodeHealth, unmonitored } from "./health.ts";

@@ -3,7 +3,7 @@
  * and detects peers that fall silent or restart. Used only in clusters with spaces other than `default`.
  */
 import type { DirectoryNumber, Message, Millis, NodeId, Pulse } from "../raft/mod.ts";
-import type { Clock } from "../replica/mod.ts";
+import type { Clock } from "../driver/mod.ts";
 
 export interface PulsesPorts {
   readonly self: NodeId;

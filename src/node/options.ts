@@ -1,5 +1,5 @@
 /** The limits of a node: those of the driver and those of the store, each with its unit and its reason. */
-import { defaultReplicaLimits, type ReplicaLimits } from "../replica/mod.ts";
+import { defaultReplicaLimits, type ReplicaLimits } from "../driver/mod.ts";
 
 export interface NodeLimits extends ReplicaLimits {
   /** The largest response to one read request, which may hold many queries. At least one page of a range. Bytes. */

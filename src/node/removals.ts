@@ -6,7 +6,7 @@
  * progress is in the logs, so the caller can repeat a request at whichever node leads next.
  */
 import { membersOf, type NodeId } from "../raft/mod.ts";
-import type { Clock, HostedGroup, MembershipOutcome, MembershipRequest } from "../replica/mod.ts";
+import type { Clock, HostedGroup, MembershipOutcome, MembershipRequest } from "../driver/mod.ts";
 import { CommandCursor, type Space } from "../wire/mod.ts";
 import type { SpaceVoters } from "./space_reconciler.ts";
 import type { StoreMachine } from "./store_machine.ts";

@@ -13,7 +13,7 @@ import type {
   TransferOutcome,
   WriteOutcome,
   WriteRequest,
-} from "../replica/mod.ts";
+} from "../driver/mod.ts";
 import type { SnapshotMeta } from "../storage/snapshots.ts";
 import type { NodeHealth } from "./health.ts";
 import type { NodeMetrics } from "./metrics.ts";

@@ -8,7 +8,7 @@
 import type { Random } from "../lib/random.ts";
 import type { Spaces } from "../kv/mod.ts";
 import { type GroupId, type Index, type Membership, membersOf, type Millis, type NodeId } from "../raft/mod.ts";
-import type { Clock, HostedGroup } from "../replica/mod.ts";
+import type { Clock, HostedGroup } from "../driver/mod.ts";
 import { groupZero, type HostedGroups } from "./hosted_groups.ts";
 
 /** The interval between balancing passes. Milliseconds. */

@@ -6,7 +6,7 @@
  */
 import type { Spaces } from "../kv/mod.ts";
 import { type GroupId, isJoint, type Membership, type MembershipTarget, type NodeId } from "../raft/mod.ts";
-import type { Clock, HostedGroup } from "../replica/mod.ts";
+import type { Clock, HostedGroup } from "../driver/mod.ts";
 import type { HostedGroups } from "./hosted_groups.ts";
 import { nextMembers } from "./space_members.ts";
 

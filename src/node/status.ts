@@ -1,5 +1,5 @@
 /** The status of a node of the store, as `GET /v1/status` returns it. Field names are a contract. */
-import { replicaStatus, type ReplicaStatus, type StatusSources } from "../replica/mod.ts";
+import { replicaStatus, type ReplicaStatus, type StatusSources } from "../driver/mod.ts";
 import { levelKnown } from "../wire/mod.ts";
 import type { NodeConfig } from "./config.ts";
 import type { StoreMachine } from "./store_machine.ts";

@@ -18,7 +18,7 @@ import type {
   PayloadFormat,
   Propose,
   QueryResult,
-} from "../replica/mod.ts";
+} from "../driver/mod.ts";
 import {
   compactionIn,
   payloadHeaderBytes,

@@ -4,7 +4,7 @@ import { clearTimeout, setImmediate, setTimeout } from "node:timers";
 /** The maximum timer delay of the runtimes. A longer timer would fire immediately. Milliseconds. */
 const timerMsMax = 0x7fff_ffff;
 
-/** Implements the `Clock` interface of src/replica. */
+/** Implements the `Clock` interface of src/driver. */
 export const systemClock = {
   now: (): number => performance.now(),
   at(deadline: number, callback: () => void): () => void {

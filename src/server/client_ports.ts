@@ -8,7 +8,7 @@ import { formatHostPort, type HostPort, type ServerAddress } from "../local/serv
 import { spareDescriptors } from "../net/http/descriptors.ts";
 import { containInternalErrors } from "../net/http/failure_boundary.ts";
 import type { Node } from "../node/mod.ts";
-import { machineOf } from "../runtime/machine.ts";
+import { machineOf } from "../runtime/host_statistics.ts";
 import { systemClock } from "../runtime/system_clock.ts";
 import { serviceLimitsFor } from "../service/limits.ts";
 import { snapshotsDirectory } from "../storage/mod.ts";

@@ -15,7 +15,7 @@ import { parseTarget } from "../protocols/rest/request/target.ts";
 import { answer, awaitCaughtUp, routeOf, routes } from "../protocols/rest/routes.ts";
 import { answerInSpace, pathInSpaces, spaceTargetOf } from "../protocols/rest/spaces/in_space.ts";
 import { newRpcCounters, type RpcCounters, RpcService } from "../protocols/rpc/rpc.ts";
-import type { Machine } from "../runtime/machine.ts";
+import type { Machine } from "../runtime/host_statistics.ts";
 import type { Runtime } from "../runtime/runtime.ts";
 import { Access } from "../service/access/access.ts";
 import { busy } from "../service/access/access_errors.ts";

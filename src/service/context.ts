@@ -1,7 +1,7 @@
 /** The parts of the service layer that an operation may use. */
 import type { Clock, NodeService } from "../node/mod.ts";
 import type { GroupId } from "../raft/mod.ts";
-import type { Machine } from "../runtime/machine.ts";
+import type { Machine } from "../runtime/host_statistics.ts";
 import type { Access } from "./access/access.ts";
 import type { ShownCertificate } from "./access/tls.ts";
 import type { EventStreams } from "./cluster/event_streams.ts";

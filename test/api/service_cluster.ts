@@ -13,7 +13,7 @@ import { seededRandom } from "../../src/lib/random.ts";
 import { Store } from "../../src/kv/mod.ts";
 import { defaultLimits, Node } from "../../src/node/mod.ts";
 import { type Membership, newMembership, noMembership, type Message, type Server } from "../../src/raft/mod.ts";
-import { machineOf } from "../../src/runtime/machine.ts";
+import { machineOf } from "../../src/runtime/host_statistics.ts";
 import type { Runtime } from "../../src/runtime/runtime.ts";
 import { systemClock } from "../../src/runtime/system_clock.ts";
 import { MemorySnapshots, MemoryStorage } from "../../src/storage/mod.ts";

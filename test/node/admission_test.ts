@@ -1,6 +1,6 @@
 /** How much is let in: at most a bound, which follows from how long the others waited. */
 import { expect, test } from "bun:test";
-import { Admission } from "../../src/replica/admission.ts";
+import { Admission } from "../../src/driver/admission.ts";
 
 const mebibyte = 1024 * 1024;
 const limits = { waitingBytesMax: 32 * mebibyte, waitingWritesMax: 1_000_000, waitGoalMs: 150 };

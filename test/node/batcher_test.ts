@@ -1,7 +1,7 @@
 /** Batches: what is copied, what is taken over where it lies, and that all of it stays in order. */
 import { expect, test } from "bun:test";
 import { storeFormat } from "../../src/node/store_machine.ts";
-import { Batcher } from "../../src/replica/batcher.ts";
+import { Batcher } from "../../src/driver/batcher.ts";
 import { payloadVersion } from "../../src/wire/mod.ts";
 
 const large = 20_000;

@@ -2,7 +2,7 @@
 import { describe, expect, test } from "bun:test";
 import { assert } from "../../src/lib/assert.ts";
 import { type Random, seededRandom } from "../../src/lib/random.ts";
-import { addressBook, targetOf } from "../../src/replica/membership.ts";
+import { addressBook, targetOf } from "../../src/driver/membership.ts";
 import { defaultLimits, type Node } from "../../src/node/mod.ts";
 import { newMembership } from "../../src/raft/mod.ts";
 import { serverOf, TestCluster, textOf, type WriteEnd } from "./cluster.ts";

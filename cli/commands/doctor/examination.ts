@@ -14,7 +14,7 @@ import { ProaError } from "../../../src/lib/errors.ts";
 import { isRecord, parseJson } from "../../../src/lib/json.ts";
 import { sleep } from "../../../src/lib/sleep.ts";
 import { isMemberName } from "../../../src/net/tls/member_certificate.ts";
-import { machineId } from "../../../src/runtime/machine.ts";
+import { machineId } from "../../../src/runtime/host_statistics.ts";
 import { type BackupStatus, backupStatusShape } from "../../../src/service/backup/schedule.ts";
 
 export interface Examination {

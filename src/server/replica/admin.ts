@@ -8,7 +8,7 @@ import { sleep } from "../../lib/sleep.ts";
 import type { MachineNode } from "../../machine/mod.ts";
 import { parseTransfer } from "../../protocols/rest/cluster/cluster_routes.ts";
 import { parseChange } from "../../protocols/rest/cluster/members_routes.ts";
-import type { MembershipOutcome, TransferOutcome } from "../../replica/mod.ts";
+import type { MembershipOutcome, TransferOutcome } from "../../driver/mod.ts";
 import { systemClock } from "../../runtime/system_clock.ts";
 import type { TransferResult } from "../../service/cluster/leadership.ts";
 import { checkServer, type MemberChangeResult, setsOf } from "../../service/cluster/members.ts";

@@ -11,7 +11,7 @@ import {
   type ProposeOptions,
   type ReadOptions,
 } from "../../machine/mod.ts";
-import type { ReplicaStatus } from "../../replica/mod.ts";
+import type { ReplicaStatus } from "../../driver/mod.ts";
 import { addressesOf } from "../addresses.ts";
 import type { Admin } from "./admin.ts";
 import type { AdminOptions, Members, Replica } from "./types.ts";

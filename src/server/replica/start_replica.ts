@@ -10,7 +10,7 @@ import { listenAt } from "../../local/listen_address.ts";
 import { formatHostPort } from "../../local/server_list.ts";
 import { checkOptionNames, createMachine, MachineNode, messagePack, type StateMachine } from "../../machine/mod.ts";
 import type { Message } from "../../raft/mod.ts";
-import type { Clock } from "../../replica/mod.ts";
+import type { Clock } from "../../driver/mod.ts";
 import { currentRuntime } from "../../runtime/current.ts";
 import { systemClock, timeOfDay } from "../../runtime/system_clock.ts";
 import { GroupCommitStorage, openDataDirectory } from "../../storage/mod.ts";

@@ -1,7 +1,7 @@
 /** The definition of a metric: its Prometheus name and help text, and the source of its values. */
 import type { Durations } from "../../lib/duration_histogram.ts";
 import type { NodeMetrics, NodeStatus, ReplicaStatus } from "../../node/mod.ts";
-import type { DataFigures, ProcessFigures } from "../../runtime/machine.ts";
+import type { DataFigures, ProcessFigures } from "../../runtime/host_statistics.ts";
 import type { ShownCertificate } from "../access/tls.ts";
 import type { BackupStatus } from "../backup/schedule.ts";
 import type { RequestCounts } from "./request_counts.ts";

@@ -1,6 +1,6 @@
 /** The metrics of a node as a whole: its connections to peers, its disk, its process and its build. */
 import { internalErrorCounts } from "../../net/http/failure_boundary.ts";
-import type { DataFigures, ProcessFigures } from "../../runtime/machine.ts";
+import type { DataFigures, ProcessFigures } from "../../runtime/host_statistics.ts";
 import type { Metric, ReplicaReadings } from "./metric.ts";
 
 const transport: readonly Metric[] = [

@@ -2,7 +2,7 @@
 import type { Random } from "../../lib/random.ts";
 import { MachineNode, type StateMachine } from "../../machine/mod.ts";
 import { newMembership, type NodeId } from "../../raft/mod.ts";
-import { defaultReplicaLimits, type ReplicaLimits } from "../../replica/mod.ts";
+import { defaultReplicaLimits, type ReplicaLimits } from "../../driver/mod.ts";
 import { clusterIdBytes } from "../../wire/mod.ts";
 import { happens, pick, streamOf } from "../run/random_draws.ts";
 import { Trace } from "../run/trace.ts";

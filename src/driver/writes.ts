@@ -7,7 +7,7 @@ import { Admission } from "./admission.ts";
 import { Batcher, type BatchPart } from "./batcher.ts";
 import type { GroupMetrics } from "./group_metrics.ts";
 import type { ReplicaLimits } from "./limits.ts";
-import type { PayloadFormat } from "./machine.ts";
+import type { PayloadFormat } from "./state_machine.ts";
 import type { Refusal, WriteOutcome } from "./outcomes.ts";
 import { refuse, refuseAsNonLeader } from "./refusals.ts";
 import type { WriteRequest } from "./requests.ts";

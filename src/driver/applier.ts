@@ -5,7 +5,7 @@
 import { release } from "../lib/release.ts";
 import { RingQueue } from "../lib/ring_queue.ts";
 import type { ByteWriter } from "../lib/byte_writer.ts";
-import type { Machine } from "./machine.ts";
+import type { Machine } from "./state_machine.ts";
 import type { Entry } from "../raft/mod.ts";
 
 export interface ApplierPorts {

@@ -2,7 +2,7 @@
 import { expect, test } from "bun:test";
 import { mkdirSync, openSync, closeSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { machineOf } from "../../src/runtime/machine.ts";
+import { machineOf } from "../../src/runtime/host_statistics.ts";
 import { inTempDirectory } from "../helpers/temp_directory.ts";
 
 const runtime = { name: "bun", version: "1.2.3" } as const;

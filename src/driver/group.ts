@@ -25,7 +25,7 @@ import { Applier } from "./applier.ts";
 import { CatchUp } from "./catch_up.ts";
 import { GroupMetrics } from "./group_metrics.ts";
 import { quietHeartbeatMsOf, type ReplicaLimits } from "./limits.ts";
-import type { Machine, MachineContext, PayloadFormat } from "./machine.ts";
+import type { Machine, MachineContext, PayloadFormat } from "./state_machine.ts";
 import type { MembershipOutcome } from "./membership.ts";
 import { MembershipChanges, type MembershipWish } from "./membership_changes.ts";
 import type { Refusal, TransferOutcome, WriteOutcome } from "./outcomes.ts";

@@ -5,7 +5,7 @@
 import { assert } from "../lib/assert.ts";
 import { RingQueue } from "../lib/ring_queue.ts";
 import type { EntryId, Index, Millis, NodeId } from "../raft/mod.ts";
-import type { PayloadFormat } from "./machine.ts";
+import type { PayloadFormat } from "./state_machine.ts";
 import type { BatchPart } from "./batcher.ts";
 
 interface Waiter {

@@ -1,6 +1,6 @@
 /** A node's status, as returned by `GET /v1/status`. Field names are part of the public API. */
 import { assert } from "../lib/assert.ts";
-import type { Machine } from "./machine.ts";
+import type { Machine } from "./state_machine.ts";
 import type { GroupId, Millis, NodeId, RaftState, Role, Server } from "../raft/mod.ts";
 import type { TransportCounters } from "../transport/mod.ts";
 import type { ReplicaConfig } from "./config.ts";

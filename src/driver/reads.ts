@@ -1,6 +1,6 @@
 /** The reads of one group: obtains a read index for each, and serves the read once that index is applied. */
 import { ByteWriter } from "../lib/byte_writer.ts";
-import type { QueryContinuation, Machine } from "./machine.ts";
+import type { QueryContinuation, Machine } from "./state_machine.ts";
 import type { Index, Millis, Raft, ReadState } from "../raft/mod.ts";
 import type { ReplicaLimits } from "./limits.ts";
 import { ReadQueue, type ReadRequest } from "./read_queue.ts";

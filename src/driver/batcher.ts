@@ -4,7 +4,7 @@
  */
 import { ByteWriter } from "../lib/byte_writer.ts";
 import { RingQueue } from "../lib/ring_queue.ts";
-import type { PayloadFormat } from "./machine.ts";
+import type { PayloadFormat } from "./state_machine.ts";
 import type { WriteOutcome } from "./outcomes.ts";
 import type { WriteRequest } from "./requests.ts";
 

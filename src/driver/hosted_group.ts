@@ -10,7 +10,7 @@ import type { Storage } from "../storage/mod.ts";
 import type { Transport } from "../transport/mod.ts";
 import type { Clock } from "./clock.ts";
 import type { Group } from "./group.ts";
-import type { Machine } from "./machine.ts";
+import type { Machine } from "./state_machine.ts";
 
 /** How long writing a commit marker may be delayed, in milliseconds. */
 const notePauseMs = 10;
