@@ -2,7 +2,7 @@
 import { entryChecksum } from "../src/lib/checksum.ts";
 import { ByteWriter } from "../src/lib/byte_writer.ts";
 import { seededRandom } from "../src/lib/random.ts";
-import { Store } from "../src/kv/mod.ts";
+import { Store } from "../src/store/mod.ts";
 import type { Entry } from "../src/raft/mod.ts";
 import {
   defaultCommandLimits,

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { expect, test } from "bun:test";
 import { lineLogger } from "../src/lib/logger.ts";
 import { freePorts } from "./helpers/free_port.ts";
-import { defaultLimits } from "../src/node/mod.ts";
+import { defaultLimits } from "../src/store/groups/mod.ts";
 import { currentRuntime } from "../src/runtime/current.ts";
 import { startNode } from "../src/server/start_node.ts";
 import { inTempDirectory } from "./helpers/temp_directory.ts";

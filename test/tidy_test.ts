@@ -31,15 +31,15 @@ const tidy: Readonly<Record<string, string>> = {
   "cli/bun.ts":
     '/** The entry. */\nimport { bun } from "../src/runtime/bun.ts";\nimport { run } from "./main.ts";\nrun(bun);\n',
   "cli/main.ts":
-    '/** Runs a command. */\nimport { node } from "../src/node/mod.ts";\nimport { parse } from "./parser/command_line.ts";\n' +
+    '/** Runs a command. */\nimport { node } from "../src/store/groups/mod.ts";\nimport { parse } from "./parser/command_line.ts";\n' +
     'import { serve } from "../src/service/server.ts";\nexport const run = (runtime: unknown) => [node, parse, serve, runtime];\n',
   "cli/parser/command_line.ts":
     '/** The parser. */\nimport { Command } from "commander";\nexport const parse = Command;\n',
   "src/lib/assert.ts": "/** Assertions. */\nexport const assert = 1;\n",
   "src/raft/mod.ts": 'export * from "./raft.ts";\n',
   "src/raft/raft.ts": '/** The core. */\nimport { assert } from "../lib/assert.ts";\nexport const raft = assert;\n',
-  "src/node/mod.ts": 'export * from "./node.ts";\n',
-  "src/node/node.ts":
+  "src/store/groups/mod.ts": 'export * from "./node.ts";\n',
+  "src/store/groups/node.ts":
     '/** The driver. */\nimport { raft } from "../raft/mod.ts";\nimport type { Storage } from "../storage/storage.ts";\n' +
     "export const node = (storage: Storage) => [raft, storage];\n",
   "src/storage/storage.ts": "/** The port. */\nexport type Storage = number;\n",
@@ -65,11 +65,26 @@ test("the sample project is tidy", () => {
 });
 
 const forbiddenLines: readonly (readonly [name: string, path: string, line: string, complaint: string])[] = [
-  ["raft uses node", "src/raft/raft.ts", 'import { node } from "../node/mod.ts";', "may not use src/node"],
+  ["raft uses node", "src/raft/raft.ts", 'import { node } from "../node/mod.ts";', "may not use src/store/groups"],
   ["lib uses raft", "src/lib/assert.ts", 'import type { raft } from "../raft/mod.ts";', "may not name src/raft"],
-  ["node uses the code of a port", "src/node/node.ts", 'import { x } from "../storage/storage.ts";', "may not use"],
-  ["a re-export crosses folders", "src/raft/raft.ts", 'export * from "../node/mod.ts";', "may not use src/node"],
-  ["a lazy import crosses folders", "src/raft/raft.ts", 'const x = import("../node/mod.ts");', "may not use src/node"],
+  [
+    "node uses the code of a port",
+    "src/store/groups/node.ts",
+    'import { x } from "../storage/storage.ts";',
+    "may not use",
+  ],
+  [
+    "a re-export crosses folders",
+    "src/raft/raft.ts",
+    'export * from "../node/mod.ts";',
+    "may not use src/store/groups",
+  ],
+  [
+    "a lazy import crosses folders",
+    "src/raft/raft.ts",
+    'const x = import("../node/mod.ts");',
+    "may not use src/store/groups",
+  ],
   ["a type is imported in place", "src/lib/assert.ts", 'type X = import("../raft/mod.ts").raft;', "may not name"],
   ["a computed import", "src/raft/raft.ts", "const x = import(name);", "not a package"],
   ["src uses cli", "src/service/server.ts", 'import { run } from "../../cli/main.ts";', "may not import"],
@@ -105,14 +120,14 @@ const forbiddenLines: readonly (readonly [name: string, path: string, line: stri
   ["new Date", "src/raft/raft.ts", "const x = new Date();", "new Date"],
   ["Date()", "src/raft/raft.ts", "const x = Date();", "Date()"],
   ["performance.now", "src/raft/raft.ts", "const x = performance.now();", "performance.now"],
-  ["Math.random", "src/node/node.ts", "const x = Math.random();", "Math.random"],
-  ["setTimeout", "src/node/node.ts", "setTimeout(node, 1);", "setTimeout"],
-  ["setTimeout of globalThis", "src/node/node.ts", "const { setTimeout: later } = globalThis;", "setTimeout"],
-  ["setInterval", "src/node/node.ts", "setInterval(node, 1);", "setInterval"],
-  ["setImmediate", "src/node/node.ts", "setImmediate(node);", "setImmediate"],
-  ["queueMicrotask", "src/node/node.ts", "queueMicrotask(node);", "queueMicrotask"],
+  ["Math.random", "src/store/groups/node.ts", "const x = Math.random();", "Math.random"],
+  ["setTimeout", "src/store/groups/node.ts", "setTimeout(node, 1);", "setTimeout"],
+  ["setTimeout of globalThis", "src/store/groups/node.ts", "const { setTimeout: later } = globalThis;", "setTimeout"],
+  ["setInterval", "src/store/groups/node.ts", "setInterval(node, 1);", "setInterval"],
+  ["setImmediate", "src/store/groups/node.ts", "setImmediate(node);", "setImmediate"],
+  ["queueMicrotask", "src/store/groups/node.ts", "queueMicrotask(node);", "queueMicrotask"],
   ["console", "src/raft/raft.ts", 'console.log("here");', "console"],
-  ["a lazy import in a pure folder", "src/node/node.ts", 'const x = import("./node.ts");', "a lazy import"],
+  ["a lazy import in a pure folder", "src/store/groups/node.ts", 'const x = import("./node.ts");', "a lazy import"],
   ["async", "src/raft/raft.ts", "const x = async () => 1;", "async"],
   ["await", "src/raft/raft.ts", "await 1;", "await"],
   ["for await", "src/raft/raft.ts", "for await (const x of y) z(x);", "for await"],
@@ -185,9 +200,13 @@ describe("a rule is broken when", () => {
     expect(violations({ ...nested, "src/raft/raft.ts": raft("tail.ts") })).toContain(
       'src/raft/raft.ts:2: across folders, import src/raft/log/mod.ts: "./log/tail.ts"',
     );
-    expect(violations({ ...nested, "src/raft/log/tail.ts": tail("node/mod.ts") })[0]).toContain("may not use src/node");
-    const node = `${tidy["src/node/node.ts"]}export * from "../raft/log/mod.ts";\n`;
-    expect(violations({ ...nested, "src/node/node.ts": node })[0]).toContain("across folders, import src/raft/mod.ts");
+    expect(violations({ ...nested, "src/raft/log/tail.ts": tail("node/mod.ts") })[0]).toContain(
+      "may not use src/store/groups",
+    );
+    const node = `${tidy["src/store/groups/node.ts"]}export * from "../raft/log/mod.ts";\n`;
+    expect(violations({ ...nested, "src/store/groups/node.ts": node })[0]).toContain(
+      "across folders, import src/raft/mod.ts",
+    );
   });
 
   test("a folder is in no table", () => {

@@ -4,7 +4,7 @@
  */
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { Store } from "../../src/kv/mod.ts";
+import { Store } from "../../src/store/mod.ts";
 import { WebSocketStream } from "../../src/net/http/web_socket.ts";
 import { Snapshotter } from "../../src/driver/snapshotter.ts";
 import { Turns } from "../../src/driver/turns.ts";

@@ -1,6 +1,6 @@
 /** Loaded before a node by `bench/timeline.ts features`: takes away the features that its environment names. Such a node keeps no promise. */
 import { RequestCounts } from "../../src/service/metrics/request_counts.ts";
-import { KeySpace } from "../../src/kv/key_space.ts";
+import { KeySpace } from "../../src/store/key_space.ts";
 import { Durations } from "../../src/lib/duration_histogram.ts";
 import { GroupMetrics } from "../../src/driver/group_metrics.ts";
 import { HostedGroup } from "../../src/driver/hosted_group.ts";

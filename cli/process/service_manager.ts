@@ -4,7 +4,7 @@
  */
 import type { Environment } from "../context.ts";
 import type { Logger } from "../../src/lib/logger.ts";
-import type { GroupView, NodeService } from "../../src/node/mod.ts";
+import type { GroupView, NodeService } from "../../src/store/groups/mod.ts";
 import type { Runtime } from "../../src/runtime/runtime.ts";
 import { sendDatagram, type SocketFunctions } from "../../src/runtime/unix_datagram.ts";
 

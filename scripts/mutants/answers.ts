@@ -53,13 +53,13 @@ export const answersMutants: readonly Mutant[] = [
       replace: "this.handedOutIndex += Math.max(1, entries.length - 1);",
     },
     {
-      file: "src/kv/store.ts",
+      file: "src/store/store.ts",
       find: 'assert(entry.index === this.lastApplied + 1, "entry applied out of order");',
       replace: "",
     },
   ),
   mutant("memory sorts a failed condition as done", {
-    file: "src/kv/commands.ts",
+    file: "src/store/commands.ts",
     find: "if (command.ifRevision !== null && command.ifRevision !== modRevision) {",
     replace: "if (command.ifRevision !== null && command.ifRevision < modRevision) {",
   }),

@@ -22,17 +22,17 @@ export const groupsMutants: readonly Mutant[] = [
     },
   ),
   mutant("an image forgets the directory of spaces", {
-    file: "src/kv/images/restoration.ts",
+    file: "src/store/images/restoration.ts",
     find: "this.state.spaces = Spaces.decode(new ByteReader(reader.bytes(length)));",
     replace: "Spaces.decode(new ByteReader(reader.bytes(length)));",
   }),
   mutant("node is removed before its spaces have moved", {
-    file: "src/node/removals.ts",
+    file: "src/store/groups/removals.ts",
     find: "if (!mustDemote) return",
     replace: "if (blockers.length === 0) return",
   }),
   mutant("removed group is founded again", {
-    file: "src/node/hosted_groups.ts",
+    file: "src/store/groups/hosted_groups.ts",
     find: "return this.zero.group.machine.appliedIndex >= this.droppedAt;",
     replace: "return this.droppedAt >= 0;",
   }),

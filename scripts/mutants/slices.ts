@@ -3,22 +3,22 @@ import { mutant, type Mutant } from "./mutant.ts";
 
 export const slicesMutants: readonly Mutant[] = [
   mutant("a part of a heavy command shows before the rest", {
-    file: "src/kv/store.ts",
+    file: "src/store/store.ts",
     find: "const before = this.underWay?.before ?? null;",
     replace: "const before = null;",
   }),
   mutant("a long read reports the index at which it ended", {
-    file: "src/kv/long_read.ts",
+    file: "src/store/long_read.ts",
     find: "return this.attempt?.index ?? this.current().appliedIndex;",
     replace: "return this.current().appliedIndex;",
   }),
   mutant("an entry ends with its first slice", {
-    file: "src/kv/application.ts",
+    file: "src/store/application.ts",
     find: "if (pace.isSpent) return false;",
     replace: "if (pace.isSpent) return true;",
   }),
   mutant("a long listing ends with its first call", {
-    file: "src/kv/range_page.ts",
+    file: "src/store/range_page.ts",
     find: "this.next = successor(keys.table.bytes(key));",
     replace: "",
   }),
@@ -33,7 +33,7 @@ export const slicesMutants: readonly Mutant[] = [
     replace: "",
   }),
   mutant("a heavy command ends with its first slice", {
-    file: "src/kv/range_delete.ts",
+    file: "src/store/range_delete.ts",
     find: "if (doomed.length < room) return deleted;",
     replace: "if (doomed.length < room || isOver) return deleted;",
   }),

@@ -3,27 +3,27 @@ import { mutant, type Mutant } from "./mutant.ts";
 
 export const transactionsMutants: readonly Mutant[] = [
   mutant("one condition of a transaction is enough", {
-    file: "src/kv/txn.ts",
+    file: "src/store/txn.ts",
     find: "    if (!holds) return false;",
     replace: "    if (holds) return true;",
   }),
   mutant("the conditions of a transaction are of a missing key as well", {
-    file: "src/kv/txn.ts",
+    file: "src/store/txn.ts",
     find: "return row !== noRow && isRelated(compareBytes(keys.versions.value(row), operand), relation);",
     replace: "return isRelated(compareBytes(keys.versions.value(row), operand), relation);",
   }),
   mutant("a condition on a range is of its first key alone", {
-    file: "src/kv/txn.ts",
+    file: "src/store/txn.ts",
     find: "const holds = rows.every((row) => holdsFor(keys, row, comparison));",
     replace: "const holds = rows.slice(0, 1).every((row) => holdsFor(keys, row, comparison));",
   }),
   mutant("each change of a transaction is a revision of its own", {
-    file: "src/kv/txn.ts",
+    file: "src/store/txn.ts",
     find: "this.keys.revision = this.revisionBefore + 1;",
     replace: "this.keys.revision += this.revisionBefore > 0 ? 1 : 0;",
   }),
   mutant("a transaction tells the other branch", {
-    file: "src/kv/txn.ts",
+    file: "src/store/txn.ts",
     find: "head.u8(succeeded ? 1 : 0);",
     replace: "head.u8(txn.compare.length > 0 ? 1 : 0);",
   }),

@@ -1,6 +1,6 @@
 /** Watches this node's disk and memory, raises an alarm before either runs out, and reclaims disk space. */
 import type { Alarm } from "../lib/alarms.ts";
-import type { Node } from "../node/mod.ts";
+import type { Node } from "../store/groups/mod.ts";
 import type { GroupId } from "../raft/mod.ts";
 import type { DiskSpace } from "../storage/mod.ts";
 

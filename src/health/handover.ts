@@ -1,5 +1,5 @@
 /** A node whose access policy is out of date serves no request, so it hands the spaces that it leads to other voters. */
-import type { Node } from "../node/mod.ts";
+import type { Node } from "../store/groups/mod.ts";
 import type { NodeId } from "../raft/mod.ts";
 
 /** `policies` has the policy stamp of each reachable peer that has caught up. */

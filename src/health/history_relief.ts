@@ -1,6 +1,6 @@
 /** Deleting a key only moves its value into the history. During a disk or memory alarm, the leader compacts that history. */
 import { ByteWriter } from "../lib/byte_writer.ts";
-import type { Node } from "../node/mod.ts";
+import type { Node } from "../store/groups/mod.ts";
 import type { GroupId } from "../raft/mod.ts";
 import { levelOf, writeCompact } from "../wire/mod.ts";
 

@@ -1,7 +1,7 @@
 /** Exchanges health reports with the other nodes and keeps the list of active alarms. */
 import { type Alarm, blocksSpace, type HealthStatus, manualAlarmPrefix, stopsNode } from "../lib/alarms.ts";
 import type { Logger } from "../lib/logger.ts";
-import type { Clock, Node, NodeHealth } from "../node/mod.ts";
+import type { Clock, Node, NodeHealth } from "../store/groups/mod.ts";
 import { type Entry, type GroupId, type HealthReport, membersOf, type Millis, type NodeId } from "../raft/mod.ts";
 import type { Quarantine } from "../storage/mod.ts";
 import { Capacity, type Resources } from "./capacity.ts";

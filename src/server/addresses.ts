@@ -2,7 +2,7 @@
 import { assert } from "../lib/assert.ts";
 import { ProaError } from "../lib/errors.ts";
 import { formatHostPort, parseServers, type ServerAddress } from "../local/server_list.ts";
-import type { Node } from "../node/mod.ts";
+import type { Node } from "../store/groups/mod.ts";
 import type { Server } from "../raft/mod.ts";
 import type { NodeSettings } from "./settings.ts";
 

@@ -7,7 +7,7 @@ import { errorCode } from "../lib/system_errors.ts";
 import { formatHostPort, type HostPort, type ServerAddress } from "../local/server_list.ts";
 import { spareDescriptors } from "../net/http/descriptors.ts";
 import { containInternalErrors } from "../net/http/failure_boundary.ts";
-import type { Node } from "../node/mod.ts";
+import type { Node } from "../store/groups/mod.ts";
 import { machineOf } from "../runtime/host_statistics.ts";
 import { systemClock } from "../runtime/system_clock.ts";
 import { serviceLimitsFor } from "../service/limits.ts";

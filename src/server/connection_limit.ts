@@ -5,7 +5,7 @@ import { InputBudget } from "../net/http/input_budget.ts";
 import { outputLimitsFor, receivingBytesMaxFor } from "../net/http/limits.ts";
 import { OutputBudget } from "../net/http/output_budget.ts";
 import type { ConnectionLimit, ServerRequest } from "../net/http/types.ts";
-import type { Clock, NodeService } from "../node/mod.ts";
+import type { Clock, NodeService } from "../store/groups/mod.ts";
 import { errorResponse } from "../protocols/rest/request/responses.ts";
 import type { Access } from "../service/access/access.ts";
 import { groupZero } from "../service/group.ts";

@@ -4,7 +4,7 @@ import { ProaError } from "../lib/errors.ts";
 import { type ListenAddress, parseListenAddress } from "../local/listen_address.ts";
 import { parseServers } from "../local/server_list.ts";
 import type { NodeTlsSettings } from "../net/tls/node_tls.ts";
-import { defaultLimits } from "../node/mod.ts";
+import { defaultLimits } from "../store/groups/mod.ts";
 import { memoryLimit } from "../runtime/memory_limit.ts";
 import type { NodeOptions } from "./node_options.ts";
 import type { NodeSettings } from "./settings.ts";

@@ -3,7 +3,7 @@ import { randomInt } from "node:crypto";
 import process from "node:process";
 import { type GuardedTransport, HealthMonitor } from "../health/mod.ts";
 import type { Logger } from "../lib/logger.ts";
-import type { Node } from "../node/mod.ts";
+import type { Node } from "../store/groups/mod.ts";
 import { systemClock } from "../runtime/system_clock.ts";
 import { DiskSpace, type GroupCommitStorage, readQuarantine, writeQuarantine } from "../storage/mod.ts";
 import type { NodeSettings } from "./settings.ts";

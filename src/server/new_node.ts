@@ -1,10 +1,10 @@
 /** Constructs the Raft node and its peer transport from the settings. */
 import { createHash, randomBytes } from "node:crypto";
-import { Store } from "../kv/mod.ts";
+import { Store } from "../store/mod.ts";
 import { seededRandom } from "../lib/random.ts";
 import { formatHostPort, type HostPort } from "../local/server_list.ts";
 import type { PeerTls } from "../net/tls/peer_tls.ts";
-import { Node, type NodeConfig, type NodePorts } from "../node/mod.ts";
+import { Node, type NodeConfig, type NodePorts } from "../store/groups/mod.ts";
 import { type Message, newMembership, noMembership } from "../raft/mod.ts";
 import { systemClock, timeOfDay } from "../runtime/system_clock.ts";
 import type { Identity } from "../storage/mod.ts";

@@ -1,6 +1,6 @@
 /** The failure boundary between request code and the node, which call each other on the same stack. */
 import { contained, throwUncaught } from "../net/http/failure_boundary.ts";
-import type { Clock, NodeService } from "../node/mod.ts";
+import type { Clock, NodeService } from "../store/groups/mod.ts";
 
 type Method = (...args: unknown[]) => unknown;
 

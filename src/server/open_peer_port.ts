@@ -1,7 +1,7 @@
 /** Keeps a cluster with users from running with a peer port that anyone can use to bypass them. */
 import { ProaError } from "../lib/errors.ts";
 import { sleep } from "../lib/sleep.ts";
-import type { NodeService } from "../node/mod.ts";
+import type { NodeService } from "../store/groups/mod.ts";
 
 /** A node that cannot apply its log, for example after a downgrade, must still open its ports to report that. */
 const replayTimeoutMs = 10_000;

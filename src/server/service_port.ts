@@ -5,7 +5,7 @@ import { ProaError } from "../lib/errors.ts";
 import type { Logger } from "../lib/logger.ts";
 import { ServerResponse } from "../net/http/response.ts";
 import type { ConnectionLimit, ServerRequest, Upgrade } from "../net/http/types.ts";
-import type { Clock, NodeService } from "../node/mod.ts";
+import type { Clock, NodeService } from "../store/groups/mod.ts";
 import { type DemoOrders, demoRoute } from "../protocols/rest/cluster/demo_routes.ts";
 import { type FaultOrders, faultRoute } from "../protocols/rest/cluster/fault_routes.ts";
 import { type Page, wantsPage } from "../protocols/rest/page.ts";

@@ -4,7 +4,7 @@ import type { Logger } from "../lib/logger.ts";
 import type { ListenAddress } from "../local/listen_address.ts";
 import type { HostPort, ServerAddress } from "../local/server_list.ts";
 import type { NodeTlsSettings } from "../net/tls/node_tls.ts";
-import type { Node, NodeLimits, NodeService } from "../node/mod.ts";
+import type { Node, NodeLimits, NodeService } from "../store/groups/mod.ts";
 import type { Server } from "../raft/mod.ts";
 import type { Runtime } from "../runtime/runtime.ts";
 import type { Disposals } from "../lib/disposals.ts";

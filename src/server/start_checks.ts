@@ -2,7 +2,7 @@
 import { ProaError } from "../lib/errors.ts";
 import type { Logger } from "../lib/logger.ts";
 import { formatHostPort, type HostPort } from "../local/server_list.ts";
-import type { Node } from "../node/mod.ts";
+import type { Node } from "../store/groups/mod.ts";
 import { membersOf } from "../raft/mod.ts";
 import { hasIdentity } from "../storage/mod.ts";
 import { isLoopback } from "../transport/mod.ts";

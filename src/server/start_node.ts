@@ -7,7 +7,7 @@ import { sleep } from "../lib/sleep.ts";
 import { listenAt, reachedHere } from "../local/listen_address.ts";
 import { removeNodeFile, writeNodeFile } from "../local/node_file.ts";
 import { formatHostPort, type HostPort } from "../local/server_list.ts";
-import type { Node } from "../node/mod.ts";
+import type { Node } from "../store/groups/mod.ts";
 import type { Message, Server } from "../raft/mod.ts";
 import { openDataDirectory, GroupCommitStorage } from "../storage/mod.ts";
 import { isLoopback, readClusterKey, type Transport } from "../transport/mod.ts";

@@ -2,7 +2,7 @@
 import { ByteReader } from "../lib/byte_reader.ts";
 import { ByteWriter } from "../lib/byte_writer.ts";
 import type { ProaError } from "../lib/errors.ts";
-import type { Consistency } from "../node/mod.ts";
+import type { Consistency } from "../store/groups/mod.ts";
 import type { Index } from "../raft/mod.ts";
 import { defaultSpace, readRangeAnswer, type RequestId } from "../wire/mod.ts";
 import { ownCaller } from "./access/access.ts";

@@ -1,5 +1,5 @@
 /** The parts of the service layer that an operation may use. */
-import type { Clock, NodeService } from "../node/mod.ts";
+import type { Clock, NodeService } from "../store/groups/mod.ts";
 import type { GroupId } from "../raft/mod.ts";
 import type { Machine } from "../runtime/host_statistics.ts";
 import type { Access } from "./access/access.ts";

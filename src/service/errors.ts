@@ -1,6 +1,6 @@
 /** Turns the outcomes of a node into the errors that clients receive. */
 import { ProaError } from "../lib/errors.ts";
-import type { NodeService, Refusal, RefusalReason, TransferOutcome } from "../node/mod.ts";
+import type { NodeService, Refusal, RefusalReason, TransferOutcome } from "../store/groups/mod.ts";
 import type { NodeId } from "../raft/mod.ts";
 import type { WaitOutcome } from "./access/freshness.ts";
 import { OutOfServiceError } from "./alarms.ts";

@@ -1,5 +1,5 @@
 /** The Raft group of a request. Each space has its own group. */
-import type { NodeService } from "../node/mod.ts";
+import type { NodeService } from "../store/groups/mod.ts";
 import type { GroupId } from "../raft/mod.ts";
 import { defaultSpace } from "../wire/mod.ts";
 

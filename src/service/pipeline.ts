@@ -7,7 +7,7 @@ import { Rights } from "../auth/rights.ts";
 import type { Rules } from "../auth/rules.ts";
 import { ProaError } from "../lib/errors.ts";
 import { reportInternalError } from "../net/http/failure_boundary.ts";
-import type { Clock, NodeService } from "../node/mod.ts";
+import type { Clock, NodeService } from "../store/groups/mod.ts";
 import { hasRequestId, levelKnown, levelOf } from "../wire/mod.ts";
 import type { Access } from "./access/access.ts";
 import { auditRefusal, auditRequest } from "./access/audit.ts";

@@ -2,7 +2,7 @@
 import type { Rules } from "../auth/rules.ts";
 import { ByteWriter } from "../lib/byte_writer.ts";
 import { invalidRequest, ProaError } from "../lib/errors.ts";
-import type { Clock, NodeService, WriteOutcome } from "../node/mod.ts";
+import type { Clock, NodeService, WriteOutcome } from "../store/groups/mod.ts";
 import {
   areOfSingleKeys,
   checkEntrySize,

@@ -4,7 +4,7 @@ import { InputBuffer } from "../net/http/input_buffer.ts";
 import type { ServerRequest } from "../net/http/types.ts";
 import { invalidRequest, ProaError } from "../lib/errors.ts";
 import { readJson } from "../lib/json.ts";
-import type { Clock } from "../node/mod.ts";
+import type { Clock } from "../store/groups/mod.ts";
 import type { ServiceLimits } from "./limits.ts";
 
 export interface BodyRequest {

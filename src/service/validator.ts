@@ -1,5 +1,5 @@
 /** Checks the format and the limits of a request before anything else reads its bytes. */
-import type { NodeService } from "../node/mod.ts";
+import type { NodeService } from "../store/groups/mod.ts";
 import type { GroupId } from "../raft/mod.ts";
 import {
   type CommandLimits,

@@ -1,5 +1,5 @@
 /**
- * Encodes changes to cluster records (src/kv/records.ts). All changes of one command are applied atomically.
+ * Encodes changes to cluster records (src/store/records.ts). All changes of one command are applied atomically.
  *
  *     body of "records"   changes back to back
  *     change              u8 flags (1: has a value, 2: has a condition), name, [u53 ifRevision], [value]

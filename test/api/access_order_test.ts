@@ -4,7 +4,7 @@ import { ByteWriter } from "../../src/lib/byte_writer.ts";
 import { Caller } from "../../src/service/access/caller.ts";
 import type { ServiceOutcome } from "../../src/service/request.ts";
 import { keyBytes, writeLevel, writePut, writeRules } from "../../src/wire/mod.ts";
-import { TestCluster } from "../node/cluster.ts";
+import { TestCluster } from "../store/groups/cluster.ts";
 import { until, withCluster } from "./service_cluster.ts";
 import { pipelineOf } from "./test_pipeline.ts";
 import { basic, enableUsers, send, usersAndRoles } from "./users.ts";

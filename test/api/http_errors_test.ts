@@ -2,10 +2,10 @@
 import { expect, test } from "bun:test";
 import { readFileSync } from "node:fs";
 import { type ErrorCode, exitOfCode, ProaError } from "../../src/lib/errors.ts";
-import type { RefusalReason } from "../../src/node/mod.ts";
+import type { RefusalReason } from "../../src/store/groups/mod.ts";
 import { statusOf } from "../../src/protocols/rest/request/http_errors.ts";
 import { heldError, readTimeoutError, refusalError, transferError, unknownError } from "../../src/service/errors.ts";
-import { TestCluster } from "../node/cluster.ts";
+import { TestCluster } from "../store/groups/cluster.ts";
 
 test("the statuses are those of the documentation", () => {
   const text = readFileSync(new URL("../../docs/reference/http.md", import.meta.url), "utf8");

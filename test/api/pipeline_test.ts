@@ -5,7 +5,7 @@ import { ByteWriter } from "../../src/lib/byte_writer.ts";
 import type { ProaError } from "../../src/lib/errors.ts";
 import type { ServiceOutcome, ServiceRequest } from "../../src/service/request.ts";
 import { readGetAnswer, readResult, writeGet, writePut } from "../../src/wire/mod.ts";
-import { TestCluster } from "../node/cluster.ts";
+import { TestCluster } from "../store/groups/cluster.ts";
 import { pipelineOf } from "./test_pipeline.ts";
 
 const key = new TextEncoder().encode("key");

@@ -2,11 +2,11 @@
 import { ByteReader } from "../../src/lib/byte_reader.ts";
 import { ByteWriter } from "../../src/lib/byte_writer.ts";
 import { prefixEnd } from "../../src/lib/key_order.ts";
-import type { Node, NodeLimits } from "../../src/node/mod.ts";
+import type { Node, NodeLimits } from "../../src/store/groups/mod.ts";
 import { Caller } from "../../src/service/access/caller.ts";
 import type { ServiceRequest } from "../../src/service/request.ts";
 import * as wire from "../../src/wire/mod.ts";
-import { TestCluster } from "../node/cluster.ts";
+import { TestCluster } from "../store/groups/cluster.ts";
 import { pipelineOf } from "./test_pipeline.ts";
 
 export const team = 1;

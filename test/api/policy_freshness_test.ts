@@ -2,7 +2,7 @@
 import { expect, test } from "bun:test";
 import { assert } from "../../src/lib/assert.ts";
 import { writeSpaceChange } from "../../src/wire/mod.ts";
-import { TestCluster } from "../node/cluster.ts";
+import { TestCluster } from "../store/groups/cluster.ts";
 import { allow, PolicyCluster, put, rules, team } from "./policy_cluster.ts";
 
 const revoke = rules({ kind: "takeRole", name: "ada", role: "ada" });

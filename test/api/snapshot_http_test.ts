@@ -2,12 +2,12 @@
 import { expect, test } from "bun:test";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { Store } from "../../src/kv/mod.ts";
+import { Store } from "../../src/store/mod.ts";
 import { ByteWriter } from "../../src/lib/byte_writer.ts";
 import { openFileBytes, SavedSnapshot, type SavedFacts } from "../../src/storage/mod.ts";
 import { readRangeAnswer, writeRange } from "../../src/wire/mod.ts";
 import { inTempDirectory } from "../helpers/temp_directory.ts";
-import { read } from "../kv/driver.ts";
+import { read } from "../store/driver.ts";
 import { errorOf, withCluster } from "./service_cluster.ts";
 import type { ClusterNode } from "./service_cluster.ts";
 

@@ -4,7 +4,7 @@ import { Access } from "../../src/service/access/access.ts";
 import { defaultServiceLimits, type ServiceLimits } from "../../src/service/limits.ts";
 import { Pipeline } from "../../src/service/pipeline.ts";
 import { Router } from "../../src/service/routing/router.ts";
-import type { TestCluster } from "../node/cluster.ts";
+import type { TestCluster } from "../store/groups/cluster.ts";
 
 export function pipelineOf(cluster: TestCluster, id: number, limits: Partial<ServiceLimits> = {}) {
   const base = { node: cluster.node(id), clock: cluster.clock, limits: { ...defaultServiceLimits, ...limits } };

@@ -15,7 +15,7 @@ import {
   type RulesChange,
   writeRules,
 } from "../../src/wire/mod.ts";
-import { thrown } from "../kv/driver.ts";
+import { thrown } from "../store/driver.ts";
 
 const secret = keyBytes("digest");
 

@@ -9,7 +9,7 @@ import { Tally } from "../../cli/commands/bench/tally.ts";
 import { ByteWriter } from "../../src/lib/byte_writer.ts";
 import { ProaError } from "../../src/lib/errors.ts";
 import { defaultCommandLimits, validateCommands, validateQueries, writeGetAnswer } from "../../src/wire/mod.ts";
-import { stored } from "../kv/driver.ts";
+import { stored } from "../store/driver.ts";
 
 const request: BenchRequest = {
   op: "put",

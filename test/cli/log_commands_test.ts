@@ -1,7 +1,7 @@
 /** How `proa log show` names commands: everything but values. */
 import { expect, test } from "bun:test";
 import { commandsIn } from "../../cli/commands/log/entry_text.ts";
-import { type TestCommand, compact, lease, payloadOf, put } from "../kv/driver.ts";
+import { type TestCommand, compact, lease, payloadOf, put } from "../store/driver.ts";
 
 test("each command has its words, and its fields in JSON", () => {
   const id = { born: 41, session: "abc", seq: 2 };

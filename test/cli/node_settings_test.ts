@@ -2,7 +2,7 @@
 import { expect, test } from "bun:test";
 import { nodeSettings } from "../../cli/config/node_settings.ts";
 import { byteSize, duration } from "../../cli/parser/values.ts";
-import { defaultLimits } from "../../src/node/mod.ts";
+import { defaultLimits } from "../../src/store/groups/mod.ts";
 
 test("the defaults are those of a node", () => {
   const { electionTimeout, heartbeat, snapshotEntries, snapshotSize } = nodeSettings;

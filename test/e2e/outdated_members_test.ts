@@ -3,7 +3,7 @@ import { expect, test } from "bun:test";
 import { ProaError } from "../../src/lib/errors.ts";
 import { selfOf } from "../../src/server/addresses.ts";
 import type { NodeSettings } from "../../src/server/settings.ts";
-import { TestCluster } from "../node/cluster.ts";
+import { TestCluster } from "../store/groups/cluster.ts";
 import { withCluster } from "./cluster.ts";
 
 test(

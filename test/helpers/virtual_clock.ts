@@ -1,5 +1,5 @@
 /** A clock that stands still until a test moves it: deferred callbacks and timers run in order, on the test's own stack. */
-import type { Clock } from "../../src/node/mod.ts";
+import type { Clock } from "../../src/store/groups/mod.ts";
 
 interface Timer {
   readonly deadline: number;

@@ -19,43 +19,43 @@ const reaches: Readonly<Record<string, Reach>> = {
   raft: { uses: ["lib"], types: ["events"], builtins: [] },
   wire: { uses: ["lib"], types: ["raft"], builtins: [] },
   auth: { uses: ["lib", "wire"], types: [], builtins: ["node:crypto", "node:fs"] },
-  kv: { uses: ["auth", "lib", "wire"], types: ["raft", "driver"], builtins: [] },
+  store: { uses: ["auth", "lib", "wire"], types: ["raft", "driver"], builtins: [] },
   driver: { uses: ["events", "raft", "lib"], types: ["storage", "transport"], builtins: [] },
   machine: { uses: ["driver", "events", "raft", "lib"], types: [], builtins: [] },
-  node: { uses: ["driver", "events", "raft", "wire", "kv", "lib"], types: ["auth", ...ports], builtins: [] },
+  groups: { uses: ["driver", "events", "raft", "wire", "store", "lib"], types: ["auth", ...ports], builtins: [] },
   storage: { uses: ["lib"], types: ["raft"], builtins: ["node:fs", "node:path", "node:crypto", "node:worker_threads"] },
   transport: {
     uses: ["lib", "wire"],
     types: ["raft", "runtime", "tls"],
     builtins: ["node:net", "node:dns", "node:crypto", "node:fs"],
   },
-  health: { uses: ["lib", "raft", "wire"], types: ["node", ...ports], builtins: [] },
+  health: { uses: ["lib", "raft", "wire"], types: ["groups", ...ports], builtins: [] },
   faults: { uses: ["lib"], types: ["raft", "transport", "client", "wire"], builtins: [] },
   service: {
-    uses: ["tls", "auth", "events", "http", "node", "wire", "lib", "client"],
+    uses: ["tls", "auth", "events", "http", "groups", "wire", "lib", "client"],
     types: ["raft", "runtime"],
     builtins: null,
   },
   rest: {
-    uses: ["service", "auth", "events", "http", "node", "wire", "lib", "client"],
+    uses: ["service", "auth", "events", "http", "groups", "wire", "lib", "client"],
     types: ["raft", "runtime"],
     builtins: null,
   },
-  rpc: { uses: ["service", "auth", "http", "wire", "lib"], types: ["node", "raft"], builtins: [] },
+  rpc: { uses: ["service", "auth", "http", "wire", "lib"], types: ["groups", "raft"], builtins: [] },
   client: { uses: ["wire", "lib", "tls"], types: [], builtins: null },
   http: { uses: ["lib"], types: [], builtins: null },
-  runtime: { uses: ["http", "lib"], types: ["node", "tls"], builtins: null },
+  runtime: { uses: ["http", "lib"], types: ["groups", "tls"], builtins: null },
   http2: { uses: ["http", "lib"], types: [], builtins: ["node:net", "node:tls"] },
   etcd: {
     uses: ["http2", "http", "service", "wire", "lib"],
-    types: ["node", "raft", "runtime"],
+    types: ["groups", "raft", "runtime"],
     builtins: ["node:crypto"],
   },
   tls: { uses: ["http", "lib"], types: [], builtins: null },
   local: { uses: ["client", "storage", "wire", "lib", "tls"], types: ["runtime", "faults"], builtins: null },
   ui: { uses: ["lib", "http"], types: ["rest", "events"], builtins: ["node:util", "node:zlib"] },
   sim: {
-    uses: ["events", "machine", "driver", "node", "raft", "kv", "wire", "storage", "transport", "lib"],
+    uses: ["events", "machine", "driver", "groups", "raft", "store", "wire", "storage", "transport", "lib"],
     types: [],
     builtins: [],
   },
@@ -90,7 +90,7 @@ const exceptions: readonly { readonly from: RegExp; readonly to: RegExp; readonl
   },
   { from: /^src\/driver\//, to: /^src\/wire\/membership_codec\.ts$/, because: "configurations are log entries" },
   {
-    from: /^src\/(node|driver)\//,
+    from: /^src\/(store\/groups|driver)\//,
     to: /^src\/storage\/snapshots\.ts$/,
     because: "a snapshot's name is part of the port",
   },
@@ -111,7 +111,11 @@ const exceptions: readonly { readonly from: RegExp; readonly to: RegExp; readonl
   },
   { from: /^src\/sim\/machine\//, to: /^node:util$/, because: "compares and prints an application's values" },
   { from: /^src\/raft_testing\.ts$/, to: /^src\/sim\/machine\//, because: "does not load the store's simulator" },
-  { from: /^cli\//, to: /^src\/(wire\/limits|node\/options)\.ts$/, because: "numbers, without what mod.ts loads" },
+  {
+    from: /^cli\//,
+    to: /^src\/(wire\/limits|store\/groups\/options)\.ts$/,
+    because: "numbers, without what mod.ts loads",
+  },
   { from: /^src\/runtime\//, to: /^(bun:sqlite|node:sqlite|bun:ffi)$/, because: "this is where runtimes differ" },
 ];
 
@@ -127,14 +131,17 @@ const packages: readonly { readonly name: string; readonly in: RegExp }[] = [
   { name: "dot-properties", in: /^cli\/import\// },
   { name: "smol-toml", in: /^cli\/(config|import)\// },
   { name: "yaml", in: /^cli\/(import|export|commands\/etcd)\// },
-  { name: "sorted-btree", in: /^src\/(kv\/|lib\/sorted_map\.ts$)/ },
+  { name: "sorted-btree", in: /^src\/(store\/|lib\/sorted_map\.ts$)/ },
   { name: "s3mini", in: /^src\/service\/backup\/s3_target\.ts$/ },
   { name: "bcryptjs", in: /^src\/runtime\/bcrypt\.ts$/ },
   { name: "ws", in: /^src\/runtime\// },
   { name: "preact", in: /^src\/ui\/page\// },
   { name: "@preact/signals", in: /^src\/ui\/page\// },
   { name: "uplot", in: /^src\/ui\/page\// },
-  { name: "zod", in: /^(cli|src\/server|src\/service|src\/protocols\/rest)\/|^src\/node\/(options|config)\.ts$/ },
+  {
+    name: "zod",
+    in: /^(cli|src\/server|src\/service|src\/protocols\/rest)\/|^src\/store\/groups\/(options|config)\.ts$/,
+  },
 ];
 
 const testNames = new Set(["describe", "expect", "test"]);
@@ -218,7 +225,7 @@ function problemOfOurs(project: Project, from: string, target: string, isType: b
 /** Folders nest. A file outside of one imports what is in it from its mod.ts, if it has one; of several, from the outermost. */
 function problemOfEntry(project: Project, from: string, target: string): string | null {
   const folders = target.split("/").slice(0, -1);
-  for (let depth = 2; depth <= folders.length; depth++) {
+  for (let depth = folderOf(target) === "groups" ? 3 : 2; depth <= folders.length; depth++) {
     const folder = `${folders.slice(0, depth).join("/")}/`;
     const mod = `${folder}mod.ts`;
     if (!from.startsWith(folder) && project.has(mod)) return target === mod ? null : `across folders, import ${mod}`;
@@ -228,6 +235,6 @@ function problemOfEntry(project: Project, from: string, target: string): string 
 
 /** `raft` for `src/raft/log.ts`, `http` for `src/net/http/head.ts`; null outside of the folders of src. */
 function folderOf(path: string): string | null {
-  const [top, folder, file] = path.replace(/^src\/(net|protocols)\/(?=.*\/)/, "src/").split("/");
+  const [top, folder, file] = path.replace(/^src\/(net\/|protocols\/|store\/(?=groups))(?=.*\/)/, "src/").split("/");
   return top === "src" && folder !== undefined && file !== undefined ? folder : null;
 }

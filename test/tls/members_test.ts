@@ -9,7 +9,7 @@ import type { Disposals } from "../../src/lib/disposals.ts";
 import { silentLogger } from "../../src/lib/logger.ts";
 import { ClientFiles } from "../../src/net/tls/client_files.ts";
 import { readMaterial } from "../../src/net/tls/files.ts";
-import type { Node } from "../../src/node/mod.ts";
+import type { Node } from "../../src/store/groups/mod.ts";
 import type { Message } from "../../src/raft/mod.ts";
 import { type Replica, startReplica } from "../../src/raft_library.ts";
 import { currentRuntime } from "../../src/runtime/current.ts";

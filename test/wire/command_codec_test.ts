@@ -1,6 +1,6 @@
 /** Commands and results: their exact bytes, what is refused and with what words, and that no damage does more than be refused. */
 import { describe, expect, test } from "bun:test";
-import { Store } from "../../src/kv/mod.ts";
+import { Store } from "../../src/store/mod.ts";
 import { ByteReader } from "../../src/lib/byte_reader.ts";
 import { ByteWriter } from "../../src/lib/byte_writer.ts";
 import { ProaError } from "../../src/lib/errors.ts";
@@ -32,7 +32,7 @@ import {
   payloadOf,
   put,
   thrown,
-} from "../kv/driver.ts";
+} from "../store/driver.ts";
 import { accepts, damaged, hexOf } from "./damage.ts";
 
 const limits = defaultCommandLimits;

@@ -28,7 +28,7 @@ import {
   writeLeasesAnswer,
   writeLeasesQuery,
 } from "../../src/wire/mod.ts";
-import { type TestCommand, encodeCommands, lease, put, thrown } from "../kv/driver.ts";
+import { type TestCommand, encodeCommands, lease, put, thrown } from "../store/driver.ts";
 import { accepts, damaged, hexOf } from "./damage.ts";
 
 const random = seededRandom(1);

@@ -1,6 +1,6 @@
 /** Queries and answers: their exact bytes, what is refused and with what words, and that no damage does more than be refused. */
 import { describe, expect, test } from "bun:test";
-import { Store } from "../../src/kv/mod.ts";
+import { Store } from "../../src/store/mod.ts";
 import { ByteReader } from "../../src/lib/byte_reader.ts";
 import { ByteWriter } from "../../src/lib/byte_writer.ts";
 import { seededRandom } from "../../src/lib/random.ts";
@@ -24,7 +24,7 @@ import {
   endRangeAnswer,
   writeRangeItem,
 } from "../../src/wire/mod.ts";
-import { apply, bytes, put, read, stored, thrown } from "../kv/driver.ts";
+import { apply, bytes, put, read, stored, thrown } from "../store/driver.ts";
 import { accepts, damaged, hexOf } from "./damage.ts";
 
 function getBytes(key: Uint8Array): Uint8Array {

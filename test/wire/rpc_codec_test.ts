@@ -14,7 +14,7 @@ import {
   writeRequestHeader,
   writeResponseHeader,
 } from "../../src/wire/mod.ts";
-import { bytes, thrown } from "../kv/driver.ts";
+import { bytes, thrown } from "../store/driver.ts";
 import { accepts, damaged, hexOf } from "./damage.ts";
 
 const request: RpcRequestHeader = {

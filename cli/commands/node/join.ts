@@ -7,7 +7,7 @@ import { ProaError } from "../../../src/lib/errors.ts";
 import { sleep } from "../../../src/lib/sleep.ts";
 import type { Server } from "../../../src/raft/mod.ts";
 import { readIdentity } from "../../../src/storage/mod.ts";
-import type { NodeService } from "../../../src/node/mod.ts";
+import type { NodeService } from "../../../src/store/groups/mod.ts";
 import { readStateJson, writeStateFile } from "../../../src/server/state_files.ts";
 import { joinMembers } from "../../../src/service/join/messages.ts";
 import { readClusterKey } from "../../../src/transport/mod.ts";

@@ -15,7 +15,7 @@ import { serviceManager } from "../../process/service_manager.ts";
 import { exitOfSignal, StopSignals } from "../../process/stop_signals.ts";
 import { CorruptError, ProaError } from "../../../src/lib/errors.ts";
 import type { Logger, LogLevel } from "../../../src/lib/logger.ts";
-import { defaultLimits, type Node, type NodeLimits, smallMemoryLimits } from "../../../src/node/mod.ts";
+import { defaultLimits, type Node, type NodeLimits, smallMemoryLimits } from "../../../src/store/groups/mod.ts";
 import type { NodeTlsSettings } from "../../../src/net/tls/node_tls.ts";
 import type { Disposals } from "../../../src/lib/disposals.ts";
 import { startTask } from "../../../src/server/background_task.ts";

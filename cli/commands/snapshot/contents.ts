@@ -2,7 +2,7 @@
 import { statSync } from "node:fs";
 import { isBoltFile } from "./bolt_file.ts";
 import { withPlainFile } from "./unpacked_file.ts";
-import { Store } from "../../../src/kv/mod.ts";
+import { Store } from "../../../src/store/mod.ts";
 import { CorruptError, ProaError } from "../../../src/lib/errors.ts";
 import {
   BackupFile,

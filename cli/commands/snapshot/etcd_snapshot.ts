@@ -2,7 +2,7 @@
 import { createHash } from "node:crypto";
 import { BoltFile } from "./bolt_file.ts";
 import { rootRole, Rules } from "../../../src/auth/rules.ts";
-import { type ImportedLease, type ImportedVersion, Store } from "../../../src/kv/mod.ts";
+import { type ImportedLease, type ImportedVersion, Store } from "../../../src/store/mod.ts";
 import { CorruptError, ProaError } from "../../../src/lib/errors.ts";
 import {
   decodeMessage,

@@ -6,7 +6,7 @@ import { missingSpaces, storeOf, withBackup } from "./contents.ts";
 import { readEtcdSnapshot } from "./etcd_snapshot.ts";
 import { sizeText, type SnapshotFacts, snapshotFacts, spaceFileName } from "./facts.ts";
 import { withLocalBackup } from "./scheduled.ts";
-import type { Store } from "../../../src/kv/mod.ts";
+import type { Store } from "../../../src/store/mod.ts";
 import { CorruptError, ProaError } from "../../../src/lib/errors.ts";
 import type { BackupFile, FileBytes, MissingSpace, SavedSnapshot } from "../../../src/storage/mod.ts";
 import { defaultSettings, defaultSpace, settingNames } from "../../../src/wire/mod.ts";

@@ -13,7 +13,7 @@ import { copyImage, missingSpaces, storeOf, withBackup } from "./contents.ts";
 import { readEtcdSnapshot } from "./etcd_snapshot.ts";
 import { spaceFileName } from "./facts.ts";
 import { notePausedBackups, withLocalBackup } from "./scheduled.ts";
-import type { Store } from "../../../src/kv/mod.ts";
+import type { Store } from "../../../src/store/mod.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
 import { quoteLine } from "../../../src/lib/shell_quote.ts";
 import { formatHostPort } from "../../../src/local/server_list.ts";

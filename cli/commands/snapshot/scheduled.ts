@@ -8,7 +8,7 @@ import { bytesText } from "../../output/bytes_text.ts";
 import { table } from "../../output/table.ts";
 import { spaceFileName } from "./facts.ts";
 import { readRules } from "../../../src/client/http/user_requests.ts";
-import type { Store } from "../../../src/kv/mod.ts";
+import type { Store } from "../../../src/store/mod.ts";
 import { quoteWord } from "../../../src/lib/shell_quote.ts";
 import { durationText } from "../../../src/lib/duration.ts";
 import { ProaError } from "../../../src/lib/errors.ts";

@@ -5,7 +5,7 @@
 import { existsSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { Store } from "../../../src/kv/mod.ts";
+import { Store } from "../../../src/store/mod.ts";
 import type { Alarm } from "../../../src/lib/alarms.ts";
 import { CorruptError, ProaError } from "../../../src/lib/errors.ts";
 import type { Entry, EntryId, GroupId, Index, Membership } from "../../../src/raft/mod.ts";

@@ -1,6 +1,6 @@
 /** proa's alarms as the two alarm types of etcd. */
 import { blocksWrites } from "../../lib/alarms.ts";
-import type { NodeService } from "../../node/mod.ts";
+import type { NodeService } from "../../store/groups/mod.ts";
 import { invalidRequest } from "../../lib/errors.ts";
 import { setManualAlarm } from "../../service/cluster/manual_alarm.ts";
 import { tryToCatchUp } from "./catch_up.ts";

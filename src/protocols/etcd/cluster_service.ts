@@ -1,7 +1,7 @@
 /** The Cluster service of etcd: lists and changes members. */
 import { ProaError } from "../../lib/errors.ts";
 import { addressOfUrl, freeServiceAddress } from "../../lib/member_url.ts";
-import type { MembershipRequest } from "../../node/mod.ts";
+import type { MembershipRequest } from "../../store/groups/mod.ts";
 import { auditChange } from "../../service/access/audit.ts";
 import type { MemberRecord } from "../../service/cluster/member_record.ts";
 import { changeMembers } from "../../service/cluster/members.ts";

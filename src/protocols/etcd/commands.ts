@@ -16,7 +16,7 @@ import {
   writeTxn,
 } from "../../wire/mod.ts";
 import { noBytes } from "./key_values.ts";
-import type { Consistency } from "../../node/mod.ts";
+import type { Consistency } from "../../store/groups/mod.ts";
 import type { StoreAccess } from "./store_access.ts";
 
 /** A placeholder key for queries about the whole store, because every query needs a key. */

@@ -1,6 +1,6 @@
 /** Remembers which compaction preceded the latest compaction of each space. As in etcd, a restart forgets this. */
 import { ByteReader } from "../../lib/byte_reader.ts";
-import type { NodeService } from "../../node/mod.ts";
+import type { NodeService } from "../../store/groups/mod.ts";
 import { readHistoryAnswer } from "../../wire/mod.ts";
 import { writeCompactionQuery, written } from "./commands.ts";
 

@@ -1,5 +1,5 @@
 /** The state that the etcd services share: the store, the node, and the response header. */
-import type { NodeService } from "../../node/mod.ts";
+import type { NodeService } from "../../store/groups/mod.ts";
 import type { Caller } from "../../service/access/caller.ts";
 import type { Call } from "../../service/call.ts";
 import { requiring } from "../../service/call.ts";

@@ -8,7 +8,7 @@ import { ServerResponse } from "../../net/http/response.ts";
 import type { ServerRequest } from "../../net/http/types.ts";
 import { grpcCodes, type GrpcStatus } from "../../net/http2/mod.ts";
 import type { ProaError } from "../../lib/errors.ts";
-import type { Clock } from "../../node/mod.ts";
+import type { Clock } from "../../store/groups/mod.ts";
 import { statusOfError } from "./errors.ts";
 import { httpStatusOf } from "./http_status.ts";
 import { JsonStream } from "./json_stream.ts";

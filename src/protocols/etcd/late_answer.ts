@@ -4,7 +4,7 @@
  */
 import { detach } from "../../net/http/failure_boundary.ts";
 import { ServerResponse } from "../../net/http/response.ts";
-import type { Clock } from "../../node/mod.ts";
+import type { Clock } from "../../store/groups/mod.ts";
 
 /** After this time the response starts without a result. Milliseconds. */
 const patienceMs = 250;

@@ -1,5 +1,5 @@
 /** The parts of etcd's Maintenance service that apply to an in-memory store. */
-import type { NodeMetrics } from "../../node/mod.ts";
+import type { NodeMetrics } from "../../store/groups/mod.ts";
 import { createHash } from "node:crypto";
 import { ByteWriter } from "../../lib/byte_writer.ts";
 import { crc32 } from "../../lib/checksum.ts";

@@ -1,7 +1,7 @@
 /** The names and URLs of members. They are cluster records, so the list is complete while members are down. */
 import { ProaError } from "../../lib/errors.ts";
 import { isRecord, parseJson } from "../../lib/json.ts";
-import type { NodeService } from "../../node/mod.ts";
+import type { NodeService } from "../../store/groups/mod.ts";
 import type { Server } from "../../raft/mod.ts";
 import type { Call } from "../../service/call.ts";
 import { memberRecord, type MemberRecord } from "../../service/cluster/member_record.ts";

@@ -2,7 +2,7 @@
 import { ByteReader } from "../../lib/byte_reader.ts";
 import { ByteWriter } from "../../lib/byte_writer.ts";
 import { ProaError } from "../../lib/errors.ts";
-import type { Consistency } from "../../node/mod.ts";
+import type { Consistency } from "../../store/groups/mod.ts";
 import type { Caller } from "../../service/access/caller.ts";
 import { type CallTemplate, Coalescer } from "../../service/coalescer.ts";
 import type { ServiceContext } from "../../service/context.ts";

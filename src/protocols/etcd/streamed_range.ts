@@ -1,6 +1,6 @@
 /** Responds to a gRPC range in key order from the local replica. The response is never in memory as a whole. */
 import type { MessageSource } from "../../net/http2/mod.ts";
-import type { RangeCursor } from "../../node/mod.ts";
+import type { RangeCursor } from "../../store/groups/mod.ts";
 import { written } from "./commands.ts";
 import { type EtcdContext, headerOf } from "./context.ts";
 import { rangeOf } from "./key_values.ts";

@@ -2,7 +2,7 @@
 import { ProaError } from "../../lib/errors.ts";
 import type { ClientCertificate, ClientConnection } from "../../net/http/client_connection.ts";
 import { type MemberName, memberNamedBy } from "../../net/tls/member_certificate.ts";
-import type { Node } from "../../node/mod.ts";
+import type { Node } from "../../store/groups/mod.ts";
 import { unauthorized } from "../../service/access/access_errors.ts";
 import { caRecord } from "../../service/join/join_records.ts";
 

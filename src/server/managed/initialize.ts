@@ -5,7 +5,7 @@ import { ByteWriter } from "../../lib/byte_writer.ts";
 import { ProaError } from "../../lib/errors.ts";
 import { sleep } from "../../lib/sleep.ts";
 import type { KeyPair } from "../../net/tls/issue.ts";
-import type { NodeService } from "../../node/mod.ts";
+import type { NodeService } from "../../store/groups/mod.ts";
 import { caRecord, initializedRecord, joinTokenTtlMsDefault, tokenChange } from "../../service/join/join_records.ts";
 import { levelOf, type RulesChange, writeLevel, writeRecordChanges, writeRules } from "../../wire/mod.ts";
 import { rootUserChanges } from "../root_reset.ts";

@@ -3,7 +3,7 @@ import { fingerprintOf, type JoinToken } from "../../auth/join_token.ts";
 import { assert } from "../../lib/assert.ts";
 import type { Disposals } from "../../lib/disposals.ts";
 import { ProaError } from "../../lib/errors.ts";
-import type { Node } from "../../node/mod.ts";
+import type { Node } from "../../store/groups/mod.ts";
 import { authorityIn, initializedRecord } from "../../service/join/join_records.ts";
 import {
   checkNewDirectory,

@@ -4,7 +4,7 @@ import { ProaError } from "../../lib/errors.ts";
 import type { Logger } from "../../lib/logger.ts";
 import { type ListenAddress, listenAt } from "../../local/listen_address.ts";
 import { memberSubject } from "../../net/tls/member_certificate.ts";
-import type { NodeService } from "../../node/mod.ts";
+import type { NodeService } from "../../store/groups/mod.ts";
 import type { Server } from "../../raft/mod.ts";
 import { changeMembers } from "../../service/cluster/members.ts";
 import { newestRecords } from "../../service/cluster/records.ts";

@@ -14,7 +14,7 @@ import { ByteReader } from "../../lib/byte_reader.ts";
 import type { ProaError } from "../../lib/errors.ts";
 import { reportInternalError } from "../../net/http/failure_boundary.ts";
 import type { ServerRequest } from "../../net/http/types.ts";
-import type { Clock, NodeService } from "../../node/mod.ts";
+import type { Clock, NodeService } from "../../store/groups/mod.ts";
 import { CommandCursor, decodeRules, defaultSpace, type Query, QueryCursor, readLeaseAnswer } from "../../wire/mod.ts";
 import { responseTooLargeError } from "../errors.ts";
 import { groupZero } from "../group.ts";

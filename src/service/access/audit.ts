@@ -3,7 +3,7 @@ import type { AuditFacts, AuditLog } from "../../auth/audit_log.ts";
 import { jsonBytes } from "../../client/keys/key_text.ts";
 import { ByteReader } from "../../lib/byte_reader.ts";
 import type { ProaError } from "../../lib/errors.ts";
-import type { NodeService } from "../../node/mod.ts";
+import type { NodeService } from "../../store/groups/mod.ts";
 import {
   CommandCursor,
   type CommandResult,

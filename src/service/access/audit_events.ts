@@ -1,6 +1,6 @@
 /** The audit events for changes of users and spaces. They never contain a password or its digest. */
 import type { AuditFacts } from "../../auth/audit_log.ts";
-import type { NodeService } from "../../node/mod.ts";
+import type { NodeService } from "../../store/groups/mod.ts";
 import {
   type CommandCursor,
   decodeRecordChanges,

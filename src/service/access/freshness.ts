@@ -11,7 +11,7 @@
  */
 import { ByteWriter } from "../../lib/byte_writer.ts";
 import { Deadlines } from "../../lib/deadlines.ts";
-import type { Clock, NodeService, PolicyFloor } from "../../node/mod.ts";
+import type { Clock, NodeService, PolicyFloor } from "../../store/groups/mod.ts";
 import type { GroupId } from "../../raft/mod.ts";
 import { writeRange } from "../../wire/mod.ts";
 import { groupZero } from "../group.ts";

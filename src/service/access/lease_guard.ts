@@ -9,7 +9,7 @@
 import { Rights } from "../../auth/rights.ts";
 import { ByteWriter } from "../../lib/byte_writer.ts";
 import { ProaError } from "../../lib/errors.ts";
-import type { LeaseIndex, NodeService } from "../../node/mod.ts";
+import type { LeaseIndex, NodeService } from "../../store/groups/mod.ts";
 import {
   beginOnce,
   checkEntrySize,

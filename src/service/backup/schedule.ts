@@ -1,7 +1,7 @@
 /** The backup schedule and the result of its last run. Both are cluster records, so every node can report them. */
 import { z } from "zod";
 import { readJsonText } from "../../lib/json.ts";
-import type { NodeService } from "../../node/mod.ts";
+import type { NodeService } from "../../store/groups/mod.ts";
 import { groupZero } from "../group.ts";
 
 export const scheduleRecord = "backup/schedule";

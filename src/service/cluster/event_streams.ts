@@ -3,7 +3,7 @@
  */
 import { eventJson, type EventKind, type EventLog, type NodeEvent } from "../../events/mod.ts";
 import { ProaError } from "../../lib/errors.ts";
-import type { Clock, NodeService } from "../../node/mod.ts";
+import type { Clock, NodeService } from "../../store/groups/mod.ts";
 import type { GroupId } from "../../raft/mod.ts";
 import { refusalError } from "../errors.ts";
 import { groupZero } from "../group.ts";

@@ -1,6 +1,6 @@
 /** Transfers the leadership of a space. */
 import { ProaError } from "../../lib/errors.ts";
-import type { TransferOutcome } from "../../node/mod.ts";
+import type { TransferOutcome } from "../../store/groups/mod.ts";
 import type { NodeId } from "../../raft/mod.ts";
 import { type Call, remainingMs } from "../call.ts";
 import { otherLeaderError, transferError } from "../errors.ts";

@@ -3,7 +3,7 @@ import { invalidRequest, ProaError } from "../../lib/errors.ts";
 import { sleep } from "../../lib/sleep.ts";
 import { parseServers } from "../../local/server_list.ts";
 import { throwUncaught } from "../../net/http/failure_boundary.ts";
-import { type GuardedOutcome, type MembershipRequest, type SpaceVoters, targetOf } from "../../node/mod.ts";
+import { type GuardedOutcome, type MembershipRequest, type SpaceVoters, targetOf } from "../../store/groups/mod.ts";
 import type { Membership, NodeId, Server } from "../../raft/mod.ts";
 import { authorizeAgain, type Call, remainingMs } from "../call.ts";
 import { groupZero } from "../group.ts";

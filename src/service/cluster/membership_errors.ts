@@ -1,6 +1,6 @@
 /** Converts failed membership changes to user-facing errors. */
 import { ProaError } from "../../lib/errors.ts";
-import type { GuardedOutcome, MembershipOutcome, NodeService } from "../../node/mod.ts";
+import type { GuardedOutcome, MembershipOutcome, NodeService } from "../../store/groups/mod.ts";
 import { type NodeAddresses, refusalError } from "../errors.ts";
 
 /** The error for a change that failed or has an unknown outcome. */

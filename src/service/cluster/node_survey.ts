@@ -7,7 +7,7 @@ import type { Security } from "../../client/security.ts";
 import { pathInSpace } from "../../client/space_path.ts";
 import { isRecord, parseJson } from "../../lib/json.ts";
 import { detach } from "../../net/http/failure_boundary.ts";
-import type { Clock, NodeService } from "../../node/mod.ts";
+import type { Clock, NodeService } from "../../store/groups/mod.ts";
 import type { GroupId, Millis, NodeId, Server } from "../../raft/mod.ts";
 import { decodeError } from "../../wire/mod.ts";
 import type { Access } from "../access/access.ts";

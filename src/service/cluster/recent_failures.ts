@@ -3,7 +3,7 @@
  * election timeout. A change that a script requests right after a crash would pass that check and stop the group.
  */
 import { sleep } from "../../lib/sleep.ts";
-import { defaultLimits } from "../../node/mod.ts";
+import { defaultLimits } from "../../store/groups/mod.ts";
 import type { NodeId, Server } from "../../raft/mod.ts";
 import { type Call, remainingMs } from "../call.ts";
 import { membershipError } from "./membership_errors.ts";

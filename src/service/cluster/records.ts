@@ -1,7 +1,7 @@
 /** Reads and writes cluster records from any node. A change needs the role root. */
 import { ByteWriter } from "../../lib/byte_writer.ts";
 import { ProaError } from "../../lib/errors.ts";
-import type { NodeService } from "../../node/mod.ts";
+import type { NodeService } from "../../store/groups/mod.ts";
 import { levelOf, readResult, type RecordChange, writeRecordChanges } from "../../wire/mod.ts";
 import { type Call, catchUp, inCluster, submit } from "../call.ts";
 import { agreeOnLevel } from "./level.ts";

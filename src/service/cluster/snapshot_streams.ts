@@ -2,7 +2,7 @@
  * Streams saved snapshots to clients. Limits concurrency, encodes at each client's pace, and cancels stalled streams.
  */
 import { ProaError } from "../../lib/errors.ts";
-import type { Clock, NodeService, OpenImage } from "../../node/mod.ts";
+import type { Clock, NodeService, OpenImage } from "../../store/groups/mod.ts";
 import { SavedSnapshotEncoder } from "../../storage/saved_snapshot.ts";
 import { refusalError } from "../errors.ts";
 import { groupZero, type ServedGroup, spaceOf } from "../group.ts";

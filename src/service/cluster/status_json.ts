@@ -1,6 +1,6 @@
 /** The JSON form of a node's status, with field names in snake_case. */
 import { isRecord } from "../../lib/json.ts";
-import type { NodeStatus, ReplicaStatus } from "../../node/mod.ts";
+import type { NodeStatus, ReplicaStatus } from "../../store/groups/mod.ts";
 import type { Access } from "../access/access.ts";
 import { groupZero, type ServedGroup } from "../group.ts";
 import type { Router } from "../routing/router.ts";

@@ -5,7 +5,7 @@ import { invalidRequest, ProaError } from "../../lib/errors.ts";
 import { isLoopbackName } from "../../lib/hosts.ts";
 import { publicKeyOf } from "../../net/tls/keys.ts";
 import { certificateLifetimeMsDefault, memberSubject, validFor } from "../../net/tls/member_certificate.ts";
-import type { NodeService } from "../../node/mod.ts";
+import type { NodeService } from "../../store/groups/mod.ts";
 import { ownCaller } from "../access/access.ts";
 import { auditChange } from "../access/audit.ts";
 import type { Call } from "../call.ts";

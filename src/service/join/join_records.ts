@@ -2,7 +2,7 @@
 import type { JoinToken } from "../../auth/join_token.ts";
 import { invalidRequest } from "../../lib/errors.ts";
 import type { KeyPair } from "../../net/tls/issue.ts";
-import type { NodeService } from "../../node/mod.ts";
+import type { NodeService } from "../../store/groups/mod.ts";
 import type { RecordChange } from "../../wire/mod.ts";
 
 type Records = NodeService["records"];

@@ -1,7 +1,7 @@
 /** The operations on keys. */
 import { assert } from "../../lib/assert.ts";
 import { ByteWriter } from "../../lib/byte_writer.ts";
-import type { Consistency } from "../../node/mod.ts";
+import type { Consistency } from "../../store/groups/mod.ts";
 import type { Index } from "../../raft/mod.ts";
 import {
   type CommandResult,

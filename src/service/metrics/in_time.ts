@@ -1,5 +1,5 @@
 /** Bounds the wait for system measurements, so that a stalled disk does not block the other metrics. */
-import type { Clock } from "../../node/mod.ts";
+import type { Clock } from "../../store/groups/mod.ts";
 
 /** The timeout for measuring disk usage and process resources. Milliseconds. */
 const measuringMsMax = 500;

@@ -1,6 +1,6 @@
 /** The definition of a metric: its Prometheus name and help text, and the source of its values. */
 import type { Durations } from "../../lib/duration_histogram.ts";
-import type { NodeMetrics, NodeStatus, ReplicaStatus } from "../../node/mod.ts";
+import type { NodeMetrics, NodeStatus, ReplicaStatus } from "../../store/groups/mod.ts";
 import type { DataFigures, ProcessFigures } from "../../runtime/host_statistics.ts";
 import type { ShownCertificate } from "../access/tls.ts";
 import type { BackupStatus } from "../backup/schedule.ts";

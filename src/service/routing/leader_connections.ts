@@ -2,7 +2,7 @@
 import { RpcConnection } from "../../client/rpc/connection.ts";
 import type { RpcOutcome } from "../../client/rpc/connection.ts";
 import type { Security } from "../../client/security.ts";
-import type { Clock, NodeService } from "../../node/mod.ts";
+import type { Clock, NodeService } from "../../store/groups/mod.ts";
 import type { NodeId } from "../../raft/mod.ts";
 import type { RpcRequest } from "../../wire/mod.ts";
 import { type Access, ownCaller } from "../access/access.ts";

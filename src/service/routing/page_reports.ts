@@ -3,7 +3,7 @@
  * report is a small read at that revision, as any client may send it.
  */
 import { ByteWriter } from "../../lib/byte_writer.ts";
-import type { Clock, NodeService } from "../../node/mod.ts";
+import type { Clock, NodeService } from "../../store/groups/mod.ts";
 import type { GroupId, NodeId } from "../../raft/mod.ts";
 import { writeRange } from "../../wire/mod.ts";
 import { type Access, ownCaller } from "../access/access.ts";

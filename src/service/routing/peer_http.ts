@@ -5,7 +5,7 @@ import { pathInSpace } from "../../client/space_path.ts";
 import { ProaError } from "../../lib/errors.ts";
 import { isRecord, parseJson } from "../../lib/json.ts";
 import type { ServerRequest } from "../../net/http/types.ts";
-import type { Clock, NodeService } from "../../node/mod.ts";
+import type { Clock, NodeService } from "../../store/groups/mod.ts";
 import type { GroupId, Server } from "../../raft/mod.ts";
 import { fetchOnce, type SingleRequest } from "../../runtime/fetch_once.ts";
 import { decodeError } from "../../wire/mod.ts";

@@ -1,6 +1,6 @@
 /** Slows down large reads while the process is close to its memory limit, so that earlier responses can be freed. */
 import process from "node:process";
-import type { Clock } from "../../node/mod.ts";
+import type { Clock } from "../../store/groups/mod.ts";
 
 /** Results up to this size, which includes any value of the default maximum size, are never delayed. */
 const smallBytesMax = 2 * 1024 * 1024;

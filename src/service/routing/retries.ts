@@ -1,7 +1,7 @@
 /** Decides from the response of a node whether the router may try a request again. */
 import { ByteReader } from "../../lib/byte_reader.ts";
 import { CorruptError, ProaError } from "../../lib/errors.ts";
-import type { RefusalReason } from "../../node/mod.ts";
+import type { RefusalReason } from "../../store/groups/mod.ts";
 import { type ServiceRequest, skipResponse } from "../request.ts";
 
 /** Whether a request that was rejected for `reason` may be held and tried again. */

@@ -17,7 +17,7 @@ import type {
   Refusal,
   RefusalReason,
   WriteOutcome,
-} from "../../node/mod.ts";
+} from "../../store/groups/mod.ts";
 import type { GroupId, NodeId } from "../../raft/mod.ts";
 import { areOutdated, type RpcRequest, writeChanges } from "../../wire/mod.ts";
 import type { Access } from "../access/access.ts";

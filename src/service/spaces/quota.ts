@@ -3,7 +3,7 @@
  */
 import { ProaError } from "../../lib/errors.ts";
 import type { Steps } from "../../lib/steps.ts";
-import type { WriteCheck } from "../../node/mod.ts";
+import type { WriteCheck } from "../../store/groups/mod.ts";
 import { groupZero, type ServedGroup } from "../group.ts";
 
 /**

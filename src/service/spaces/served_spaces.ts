@@ -1,6 +1,6 @@
 /** Resolves the names of spaces, and holds the handler context of each space that this node serves. */
 import { ProaError } from "../../lib/errors.ts";
-import type { NodeService } from "../../node/mod.ts";
+import type { NodeService } from "../../store/groups/mod.ts";
 import type { GroupId } from "../../raft/mod.ts";
 import { defaultSpace } from "../../wire/mod.ts";
 import type { Access } from "../access/access.ts";

@@ -3,7 +3,7 @@ import { detach } from "../../net/http/failure_boundary.ts";
 import { pathInSpace } from "../../client/space_path.ts";
 import { isRecord } from "../../lib/json.ts";
 import { sleep } from "../../lib/sleep.ts";
-import type { NodeService, SpaceVoters } from "../../node/mod.ts";
+import type { NodeService, SpaceVoters } from "../../store/groups/mod.ts";
 import type { GroupId, NodeId, Server } from "../../raft/mod.ts";
 import type { Space } from "../../wire/mod.ts";
 import { type Call, remainingMs } from "../call.ts";

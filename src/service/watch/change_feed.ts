@@ -5,7 +5,7 @@
  */
 import { contained, reportInternalError } from "../../net/http/failure_boundary.ts";
 import { ProaError } from "../../lib/errors.ts";
-import type { Clock } from "../../node/mod.ts";
+import type { Clock } from "../../store/groups/mod.ts";
 import {
   type Change,
   type ChangesAnswer,

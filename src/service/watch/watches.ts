@@ -5,7 +5,7 @@
 import { ByteWriter } from "../../lib/byte_writer.ts";
 import { Deadlines } from "../../lib/deadlines.ts";
 import { ProaError } from "../../lib/errors.ts";
-import type { Clock, NodeService, ReadOutcome, RefusalReason } from "../../node/mod.ts";
+import type { Clock, NodeService, ReadOutcome, RefusalReason } from "../../store/groups/mod.ts";
 import type { GroupId } from "../../raft/mod.ts";
 import { type ChangesQuery, type ChangesSummary, readChangesSummary, writeChanges } from "../../wire/mod.ts";
 import type { Access } from "../access/access.ts";

@@ -1,6 +1,6 @@
 /** Shared by the liveness checks: the healed machines, their leader, and a dedicated client. */
 import type { Random } from "../../lib/random.ts";
-import type { Node } from "../../node/mod.ts";
+import type { Node } from "../../store/groups/mod.ts";
 import { type GroupId, type Membership, membersOf, type Millis } from "../../raft/mod.ts";
 import type { Cluster } from "../world/cluster.ts";
 import { type Command, encodeCommands } from "../workload/commands.ts";

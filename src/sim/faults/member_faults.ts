@@ -2,7 +2,7 @@
  * Membership changes during other faults: machines join, learners are promoted, and any node may be removed, including
  * the leader.
  */
-import type { GuardedOutcome, MembershipRequest, SpaceVoters } from "../../node/mod.ts";
+import type { GuardedOutcome, MembershipRequest, SpaceVoters } from "../../store/groups/mod.ts";
 import type { GroupId, NodeId } from "../../raft/mod.ts";
 import { checkNoSpaceStranded } from "../checks/spaces.ts";
 import { between, happens, pick, sample } from "../run/random_draws.ts";

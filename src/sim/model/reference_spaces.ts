@@ -1,4 +1,4 @@
-/** The space directory according to the log: an independent model of src/kv/spaces.ts. */
+/** The space directory according to the log: an independent model of src/store/spaces.ts. */
 import type { Index } from "../../raft/mod.ts";
 import type { Space, SpaceChange } from "../../wire/mod.ts";
 import { check } from "../run/violation.ts";

@@ -1,5 +1,5 @@
 /**
- * The reference store: every version of every key, by the entry that wrote it. It deliberately reimplements `src/kv` as
+ * The reference store: every version of every key, by the entry that wrote it. It deliberately reimplements `src/store` as
  * an independent model: with shared code, both would have the same bugs and agree.
  */
 import { assert, unreachable } from "../../lib/assert.ts";

@@ -2,7 +2,7 @@
  * The parameters of one run. A plan depends only on its seed and the caller's overrides, and a run only on its plan.
  */
 import type { Millis } from "../../raft/mod.ts";
-import type { NodeLimits } from "../../node/mod.ts";
+import type { NodeLimits } from "../../store/groups/mod.ts";
 import type { DatagramLimits, DatagramPath } from "../../transport/mod.ts";
 
 /** All faults, by the names that `proa sim --faults` accepts. */

@@ -3,7 +3,7 @@
  * that no single mix would.
  */
 import type { Random } from "../../lib/random.ts";
-import { defaultLimits, type NodeLimits } from "../../node/mod.ts";
+import { defaultLimits, type NodeLimits } from "../../store/groups/mod.ts";
 import { defaultDatagramLimits } from "../../transport/mod.ts";
 import { between, happens, pick, streamOf } from "./random_draws.ts";
 import { type DatagramPlan, driftMax, type FaultName, faultNames, type Plan, type PlanOverrides } from "./plan.ts";

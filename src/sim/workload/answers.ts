@@ -1,7 +1,7 @@
 /** Decodes the responses that nodes send to clients. */
 import { assert } from "../../lib/assert.ts";
 import { ByteReader } from "../../lib/byte_reader.ts";
-import type { ReadOutcome } from "../../node/mod.ts";
+import type { ReadOutcome } from "../../store/groups/mod.ts";
 import type { Index } from "../../raft/mod.ts";
 import {
   type CommandResult,

@@ -3,7 +3,7 @@
  * timeout. Requests and responses are recorded in the history; the clients check nothing themselves.
  */
 import type { Random } from "../../lib/random.ts";
-import type { Consistency } from "../../node/mod.ts";
+import type { Consistency } from "../../store/groups/mod.ts";
 import { fingerprintOf, type RequestId } from "../../wire/mod.ts";
 import type { WriteRecord } from "../checks/history.ts";
 import { between, happens, pick, streamOf, waitMs } from "../run/random_draws.ts";

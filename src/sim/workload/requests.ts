@@ -1,6 +1,6 @@
 /** One request from a client to one machine. It ends exactly once for the client, which ignores late responses. */
 import { unreachable } from "../../lib/assert.ts";
-import type { Node, ReadOutcome, Refusal, WriteOutcome } from "../../node/mod.ts";
+import type { Node, ReadOutcome, Refusal, WriteOutcome } from "../../store/groups/mod.ts";
 import { areOutdated } from "../../wire/mod.ts";
 import type { Host } from "../world/host.ts";
 import type { Site } from "./site.ts";

@@ -3,7 +3,7 @@
  * forward. It has no date. Due timers are passed to the machine, which may be paused.
  */
 import { assert } from "../../lib/assert.ts";
-import type { Clock } from "../../node/mod.ts";
+import type { Clock } from "../../store/groups/mod.ts";
 import type { Planned, Timeline } from "./timeline.ts";
 
 /** Runs the callbacks of a clock. */

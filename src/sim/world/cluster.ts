@@ -3,7 +3,7 @@ import type { NodeEvent } from "../../events/mod.ts";
 import { assert, unreachable } from "../../lib/assert.ts";
 import type { Random } from "../../lib/random.ts";
 import { type GroupId, type Membership, newMembership, type NodeId } from "../../raft/mod.ts";
-import type { MembershipRequest } from "../../node/mod.ts";
+import type { MembershipRequest } from "../../store/groups/mod.ts";
 import { clusterIdBytes } from "../../wire/mod.ts";
 import { between, happens, pick, streamOf } from "../run/random_draws.ts";
 import { History } from "../checks/history.ts";

@@ -5,7 +5,7 @@
 import { assert } from "../../lib/assert.ts";
 import { silentLogger } from "../../lib/logger.ts";
 import type { Random } from "../../lib/random.ts";
-import type { Clock } from "../../node/mod.ts";
+import type { Clock } from "../../store/groups/mod.ts";
 import type { Message, NodeId } from "../../raft/mod.ts";
 import { checksumSeal, DatagramEndpoint, type Leave, newTransportCounters } from "../../transport/mod.ts";
 import { describeMessage } from "./describe.ts";

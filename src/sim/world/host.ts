@@ -5,7 +5,7 @@
 import { assert } from "../../lib/assert.ts";
 import { CorruptError, ProaError } from "../../lib/errors.ts";
 import type { Random } from "../../lib/random.ts";
-import type { Node } from "../../node/mod.ts";
+import type { Node } from "../../store/groups/mod.ts";
 import type { GroupId, NodeId, RaftState } from "../../raft/mod.ts";
 import { between, happens, streamOf } from "../run/random_draws.ts";
 import { describeWrite } from "./describe.ts";

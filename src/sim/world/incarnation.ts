@@ -1,8 +1,8 @@
 /** One incarnation of a node, from start to crash: a real node on a simulated machine, checked after each turn. */
 import { textOf } from "../../events/mod.ts";
-import type { Spaces } from "../../kv/mod.ts";
+import type { Spaces } from "../../store/mod.ts";
 import type { Random } from "../../lib/random.ts";
-import { Node, type NodeLimits } from "../../node/mod.ts";
+import { Node, type NodeLimits } from "../../store/groups/mod.ts";
 import {
   type Entry,
   type DirectoryNumber,

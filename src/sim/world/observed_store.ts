@@ -1,5 +1,5 @@
 /** The real store, reporting each state that it reaches by applying an entry or restoring an image. */
-import { type ImageSink, type Spaces, Store } from "../../kv/mod.ts";
+import { type ImageSink, type Spaces, Store } from "../../store/mod.ts";
 import { ByteWriter } from "../../lib/byte_writer.ts";
 import type { Entry, Index } from "../../raft/mod.ts";
 import { writeRange } from "../../wire/mod.ts";

@@ -2,7 +2,7 @@
 import { invalidRequest, ProaError } from "../../../lib/errors.ts";
 import { prefixEnd } from "../../../lib/key_order.ts";
 import type { ServerResponse } from "../../../net/http/response.ts";
-import type { Consistency } from "../../../node/mod.ts";
+import type { Consistency } from "../../../store/groups/mod.ts";
 import { writeKey } from "../../../service/keys/conditional_write.ts";
 import { deleteKeys, listKeys, readKey } from "../../../service/keys/keys.ts";
 import { type CommandResult, type KeyRange, leaseError, readGranted, ttlProblem } from "../../../wire/mod.ts";

@@ -1,0 +1,27 @@
+/** The interface between a node and its health monitor (`src/health`). */
+import type { Alarm, HealthStatus } from "../../lib/alarms.ts";
+import type { Entry, GroupId } from "../../raft/mod.ts";
+
+export interface NodeHealth {
+  /** The alarm that has taken this node out of service. */
+  readonly outOfService: Alarm | null;
+  /** The alarm that forbids proposing `commands` on this node now. */
+  blocking(group: GroupId, commands: Uint8Array): Alarm | null;
+  status(): HealthStatus;
+  /** The highest revision of the access policy that a reachable peer enforces. */
+  reportedPolicyRevision(): number;
+  /** Called after each entry has been applied completely. */
+  onApplied(group: GroupId, entry: Entry): void;
+  /** Whether the disk has room for another snapshot of the group. */
+  hasRoomForSnapshot(group: GroupId): boolean;
+}
+
+/** For a node that runs without a monitor, as in the simulator. */
+export const unmonitored: NodeHealth = {
+  outOfService: null,
+  blocking: () => null,
+  status: () => ({ alarms: [], unavailable_spaces: [] }),
+  reportedPolicyRevision: () => 0,
+  onApplied: () => undefined,
+  hasRoomForSnapshot: () => true,
+};

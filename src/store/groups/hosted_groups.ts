@@ -1,0 +1,278 @@
+/**
+ * The Raft groups of a node: `default`, and the spaces listed in its directory. Groups are created, joined and dropped
+ * while the node runs.
+ *
+ * A node must never create or join a group whose votes or entries it has discarded (rule G1). It discards only groups
+ * that the directory has removed, and records the log index of that removal. After a restart, it replays the log and
+ * follows the directory only from that index on. The removal is known by then, and ids are never reused.
+ */
+import { EventLog } from "../../events/mod.ts";
+import { assert } from "../../lib/assert.ts";
+import type { Logger } from "../../lib/logger.ts";
+import type { Spaces } from "../mod.ts";
+import {
+  type GroupId,
+  type Index,
+  type Message,
+  type Millis,
+  membersOf,
+  newMembership,
+  noMembership,
+  type Restored,
+} from "../../raft/mod.ts";
+import type { NewGroup } from "../../storage/mod.ts";
+import type { Space } from "../../wire/mod.ts";
+import type { NodeConfig } from "./config.ts";
+import { Group, HostedGroup } from "../../driver/mod.ts";
+import type { NodePorts } from "./ports.ts";
+import { StoreMachine } from "./store_machine.ts";
+
+/** The group of `default`. Every node hosts it, and its store holds the directory of the other spaces. */
+export const groupZero: GroupId = 0;
+
+/** How many events of each category are kept per space other than `default`. There may be thousands of spaces. */
+const eventsOfSpaceMax = 128;
+
+/**
+ * The delay between the creation of a group and its first election: long enough for the other nodes to learn of the
+ * space. The founding members take turns starting that election, which spreads the leaders. Milliseconds.
+ */
+const firstElectionMs = 25;
+
+/**
+ * The pause between batches when deleting the entries of dropped groups, so that requests take priority. Milliseconds.
+ */
+const deletePauseMs = 20;
+
+/** How many groups one turn creates or drops. One entry can change thousands of spaces. */
+const groupsPerTurnMax = 32;
+
+export interface HostedGroupsPorts extends Omit<NodePorts, "timeOfDay"> {
+  readonly timeOfDay: () => number;
+  /** Called after each change of leader, readiness or configuration, and when a group is founded, joined or dropped. */
+  readonly onChange: (group: GroupId) => void;
+  readonly wake: (hosted: HostedGroup) => void;
+  readonly onOpened: (hosted: HostedGroup<StoreMachine>) => void;
+  readonly onDropped: (hosted: HostedGroup) => void;
+}
+
+export class HostedGroups {
+  readonly zero: HostedGroup<StoreMachine>;
+  private readonly groups = new Map<GroupId, HostedGroup<StoreMachine>>();
+  /** The index in the directory's log at which this node last dropped a group. */
+  private droppedAt: Index;
+  private cancelDeletion: () => void = () => undefined;
+  /** The directory that {@link follow} last processed. */
+  private followed: Spaces | null = null;
+  /** The spaces with lower ids need no founding. Ids only increase. */
+  private nextToFound: GroupId = 1;
+  /** The number of removed spaces when this node last had none of their groups. */
+  private removedCount = 0;
+
+  /** Opens all stored groups. Propagates storage errors for corrupt data. */
+  constructor(
+    private readonly config: NodeConfig,
+    private readonly ports: HostedGroupsPorts,
+  ) {
+    const { storage, snapshots } = ports;
+    const stored = storage.storedGroups();
+    this.droppedAt = stored.droppedAt;
+    const others = stored.groups.filter((group) => group !== groupZero);
+    for (const group of snapshots.groups())
+      if (group !== groupZero && !others.includes(group)) snapshots.removeAllBut(group, []); // interrupted drop
+    this.zero = this.make(groupZero, storage.load(groupZero, config.bootstrap), ports.clock.now());
+    this.groups.set(groupZero, this.zero);
+    this.open(others.map((group) => ({ group, bootstrap: noMembership })));
+    for (const group of others) this.of(group).group.raft.campaignInTurn();
+    this.deleteLeftovers(); // a crash may have interrupted the deletion
+  }
+
+  get all(): Iterable<HostedGroup<StoreMachine>> {
+    return this.groups.values();
+  }
+
+  has(group: GroupId): boolean {
+    return this.groups.has(group);
+  }
+
+  /**
+   * Whether no leader will ever contact this node's replica. A leader began to add the node, that entry was lost with
+   * the leader, and the space has since moved elsewhere. The replica is kept, because a node never rejoins a group
+   * that it dropped (rule G1).
+   */
+  isAbandoned(group: GroupId): boolean {
+    const { view } = this.of(group).group.raft;
+    if (group === groupZero || view.leader !== null || view.isVoter) return false;
+    const isUnwanted = this.directory.byId(group)?.voters?.includes(view.id) === false;
+    return isUnwanted && !membersOf(view.committedMembership).includes(view.id);
+  }
+
+  of(group: GroupId): HostedGroup<StoreMachine> {
+    const hosted = group === groupZero ? this.zero : this.groups.get(group);
+    assert(hosted !== undefined, "this node does not host the group");
+    return hosted;
+  }
+
+  /** The destination group of a message. This node joins a group when its leader first sends it a message. */
+  for(message: Message, now: Millis): HostedGroup | null {
+    const { group } = message;
+    const hosted = group === groupZero ? this.zero : this.groups.get(group);
+    if (hosted !== undefined) return hosted;
+    if (!this.mayFollow || this.directory.byId(group) === null || !isFromLeader(message)) return null;
+    if (this.directory !== this.followed) return null; // this node may yet found the group; the leader retries
+    this.open([{ group, bootstrap: noMembership }], now);
+    return this.of(group);
+  }
+
+  /** Creates and drops groups to match the directory. Call it after applying entries. */
+  follow(): void {
+    const { directory } = this;
+    if (directory === this.followed || !this.mayFollow) return;
+    // A space that raced with the removal of this node must not accept writes on it (rule G5).
+    if (this.dropRemoved(directory) && (this.isLeaving || this.foundNew(directory))) this.followed = directory;
+    else this.ports.wake(this.zero);
+  }
+
+  /** Returns false if groups are left for the next turn. */
+  private dropRemoved(directory: Spaces): boolean {
+    if (directory.removedCount === this.removedCount) return true;
+    const gone = [...this.groups.keys()].filter((group) => directory.wasRemoved(group));
+    if (gone.length > 0) this.drop(gone.slice(0, groupsPerTurnMax));
+    if (gone.length > groupsPerTurnMax) return false;
+    this.removedCount = directory.removedCount;
+    return true;
+  }
+
+  /** Returns false if groups are left for the next turn. */
+  private foundNew(directory: Spaces): boolean {
+    const founded: Space[] = [];
+    for (; this.nextToFound < directory.nextId && founded.length < groupsPerTurnMax; this.nextToFound++) {
+      const space = directory.byId(this.nextToFound);
+      if (space !== null && !this.has(space.id) && space.founders.includes(this.config.id)) founded.push(space);
+    }
+    this.open(founded.map(({ id, founders }) => ({ group: id, bootstrap: newMembership({ voters: founders }) })));
+    for (const { id, founders } of founded)
+      if (founders[id % founders.length] === this.config.id) this.of(id).group.raft.campaignFirst(firstElectionMs);
+    return this.nextToFound >= directory.nextId;
+  }
+
+  stop(): void {
+    this.cancelDeletion();
+    for (const hosted of this.groups.values()) hosted.stop();
+  }
+
+  private get directory(): Spaces {
+    return this.zero.group.machine.store.spaces;
+  }
+
+  /** Whether the removal of this node from the cluster is committed, if only as a joint configuration. */
+  private get isLeaving(): boolean {
+    const { id, isRemoved, committedMembership } = this.zero.group.raft.view;
+    const { voters, outgoing, learnersNext } = committedMembership;
+    return isRemoved || (outgoing.includes(id) && !voters.includes(id) && !learnersNext.includes(id));
+  }
+
+  /** Whether the applied directory includes the removal of every group that this node has dropped (rule G1). */
+  private get mayFollow(): boolean {
+    return this.zero.group.machine.appliedIndex >= this.droppedAt;
+  }
+
+  /** Opens all of `groups` with one sync. */
+  private open(groups: readonly NewGroup[], now = this.ports.clock.now()): void {
+    if (groups.length === 0) return;
+    const restored = this.ports.storage.loadAll(groups);
+    for (const [at, { group }] of groups.entries()) {
+      const known = restored[at];
+      assert(known !== undefined, "a group was not loaded");
+      const hosted = this.make(group, known, now);
+      this.groups.set(group, hosted);
+      this.ports.onOpened(hosted);
+      this.ports.onChange(group);
+    }
+  }
+
+  private drop(groups: readonly GroupId[]): void {
+    const { storage, snapshots, onDropped, onChange } = this.ports;
+    for (const group of groups) {
+      const hosted = this.of(group);
+      hosted.stop();
+      this.groups.delete(group);
+      onDropped(hosted);
+      onChange(group);
+    }
+    this.droppedAt = this.zero.group.machine.appliedIndex;
+    // Snapshots are deleted only after the drop is durable, when no stored state refers to them.
+    storage.drop(groups, this.droppedAt, () => {
+      for (const group of groups) snapshots.removeAllBut(group, []);
+    });
+    this.deleteLeftovers();
+  }
+
+  /** Starts deleting the entries of dropped groups in batches. */
+  private deleteLeftovers(): void {
+    const { clock, storage } = this.ports;
+    this.cancelDeletion();
+    this.cancelDeletion = clock.at(clock.now() + deletePauseMs, () => {
+      if (storage.deleteLeftovers()) this.deleteLeftovers();
+    });
+  }
+
+  private make(id: GroupId, restored: Restored, now: Millis): HostedGroup<StoreMachine> {
+    const { config, ports } = this;
+    const { storage, snapshots, transport, clock, timeOfDay } = ports;
+    const isZero = id === groupZero;
+    const nameOf = (): string => this.directory.byId(id)?.name ?? `${id}`; // not known before the directory is replayed
+    const { id: node } = config;
+    const { boot } = restored;
+    const events = isZero
+      ? new EventLog({ node, boot, space: "default", timeOfDay })
+      : new EventLog({
+          ...{ node, boot, timeOfDay, max: eventsOfSpaceMax },
+          get space() {
+            return nameOf();
+          },
+        });
+    const group = new Group(
+      { id: config.id, group: id, directory: config.directoryNumber, limits: config.limits },
+      {
+        restored,
+        log: storage.reader(id),
+        snapshots,
+        newMachine: (context) => new StoreMachine(ports.newMachine(id), config.limits, context),
+        random: ports.random,
+        now: () => clock.now(),
+        logger: isZero ? ports.logger : loggerOf(nameOf, ports.logger),
+        events,
+        onChange: () => ports.onChange(id),
+        wake: () => ports.wake(hosted),
+      },
+      now,
+    );
+    const onMembership = (): void => ports.onChange(id);
+    const hosted: HostedGroup<StoreMachine> = new HostedGroup({
+      id,
+      group,
+      events,
+      storage,
+      transport,
+      clock,
+      onMembership,
+    });
+    return hosted;
+  }
+}
+
+/** Whether only a leader that has the receiver in its configuration sends this kind of message. */
+function isFromLeader({ kind }: Message): boolean {
+  return kind === "AppendEntries" || kind === "InstallSnapshot" || kind === "Heartbeat";
+}
+
+/** Adds the space's name to each line, and lowers routine messages to debug level: there may be a thousand spaces. */
+function loggerOf(nameOf: () => string, logger: Logger): Logger {
+  return {
+    ...(logger.wantsDebug !== undefined && { wantsDebug: logger.wantsDebug }),
+    log: (level, event, fields) => {
+      logger.log(level === "info" ? "debug" : level, event, { space: nameOf(), ...fields });
+    },
+  };
+}

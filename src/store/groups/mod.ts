@@ -1,0 +1,39 @@
+/**
+ * The key-value store (`src/store`) on the driver (`src/driver`).
+ *
+ * | topic | file |
+ * |---|---|
+ * | the node and its settings | `node.ts`, `ports.ts`, `config.ts`, `options.ts` |
+ * | the interface for the service layer | `service.ts`, `status.ts`, `metrics.ts` |
+ * | the store as the driver's state machine | `store_machine.ts` |
+ * | compaction and lease expiry | `housekeeping.ts`, `page_holds.ts`, `lease_keeper.ts` |
+ * | one group per space | `hosted_groups.ts`, `space_keeper.ts`, `space_members.ts`, `node_heartbeats.ts` |
+ */
+export type { LeaseIndex, RangeCursor } from "../mod.ts";
+export { targetOf } from "../../driver/mod.ts";
+export type {
+  CatchUpState,
+  Clock,
+  Consistency,
+  MembershipOutcome,
+  MembershipRequest,
+  PeerStatus,
+  ReadOutcome,
+  Refusal,
+  RefusalReason,
+  ReplicaStatus,
+  TransferOutcome,
+  WriteCheck,
+  WriteOutcome,
+} from "../../driver/mod.ts";
+export type { NodeConfig } from "./config.ts";
+export { type NodeHealth, unmonitored } from "./health.ts";
+export type { NodeMetrics } from "./metrics.ts";
+export { Node } from "./node.ts";
+export { defaultLimits, type NodeLimits, smallMemoryLimits } from "./options.ts";
+export type { NodePorts } from "./ports.ts";
+export type { Blocker, GuardedChange, GuardedOutcome } from "./removals.ts";
+export type { GroupView, NodeService, OpenImage } from "./service.ts";
+export type { SpaceVoters } from "./space_reconciler.ts";
+export type { NodeStatus } from "./status.ts";
+export type { PolicyFloor } from "./store_machine.ts";

@@ -1,0 +1,455 @@
+/**
+ * A node of the key-value store: runs the driver with one group per space and routes each request to its group.
+ * Everything is a callback in order, so that the same code runs in a simulator.
+ */
+import type { Rules } from "../../auth/rules.ts";
+import type { EventLog } from "../../events/mod.ts";
+import { type Happened } from "../../events/mod.ts";
+import type { CursorRange, LeaseIndex, RangeCursor, Records, Spaces, StateMachine } from "../mod.ts";
+import { Durations } from "../../lib/duration_histogram.ts";
+import type { Steps } from "../../lib/steps.ts";
+import type { GroupId, Membership, NodeId, RaftState, Server } from "../../raft/mod.ts";
+import type { CatchUpState } from "../../driver/mod.ts";
+import {
+  addressBook,
+  assertLimits,
+  type Clock,
+  type Consistency,
+  type Group,
+  type HostedGroup,
+  type MembershipOutcome,
+  type MembershipRequest,
+  type ReadRequest,
+  type TransferOutcome,
+  Turns,
+  type WriteOutcome,
+  type WriteRequest,
+} from "../../driver/mod.ts";
+import type { Transport } from "../../transport/mod.ts";
+import type { NodeConfig } from "./config.ts";
+import { type NodeHealth, unmonitored } from "./health.ts";
+import { groupZero, HostedGroups } from "./hosted_groups.ts";
+import { type NodeMetrics, nodeMetrics } from "./metrics.ts";
+import { Pulses } from "./node_heartbeats.ts";
+import type { NodePorts } from "./ports.ts";
+import { type GuardedChange, type GuardedOutcome, Removals } from "./removals.ts";
+import type { GroupView, NodeService, OpenImage } from "./service.ts";
+import { SpaceKeeper } from "./space_keeper.ts";
+import { SpaceReconciler, type SpaceVoters } from "./space_reconciler.ts";
+import { type NodeStatus, nodeStatus } from "./status.ts";
+import type { PolicyFloor, StoreMachine } from "./store_machine.ts";
+
+export class Node implements NodeService {
+  readonly id: NodeId;
+  readonly pid: number;
+  readonly boot: number;
+  health: NodeHealth = unmonitored;
+  private readonly options: NodeConfig;
+  private readonly transport: Transport;
+  private readonly clock: Clock;
+  private readonly startedAt: number;
+  private readonly groups: HostedGroups;
+  private readonly turns: Turns;
+  private readonly pulses: Pulses;
+  private readonly keeper: SpaceKeeper;
+  private readonly reconciler: SpaceReconciler;
+  private readonly removals: Removals;
+  /** Whether the node hosts or has hosted a group other than `default`. */
+  private hasSpaces = false;
+  /** Caches the servers of the most recent configuration, because every node heartbeat needs them. */
+  private addresses: {
+    readonly membership: Membership | null;
+    /** The servers from the options. Their addresses can change at run time. */
+    readonly given: readonly Server[];
+    readonly servers: readonly Server[];
+  } = { membership: null, given: [], servers: [] };
+  private readonly listeners = new Set<(group: GroupId) => void>();
+  private readonly syncs = new Durations();
+  private readonly relocated = new Map<NodeId, Server>();
+  /** The cluster-wide state that listeners were last notified of. */
+  private announced: { readonly rules: Rules; readonly records: Records; readonly level: number } | null = null;
+  private stopped = false;
+
+  /** Loads the logs and joins consensus on the next turn. Propagates storage errors for corrupt data. */
+  constructor(options: NodeConfig, ports: NodePorts) {
+    assertLimits(options.limits);
+    const { storage, transport, clock } = ports;
+    this.id = options.id;
+    this.pid = options.pid;
+    this.options = options;
+    this.transport = transport;
+    this.clock = clock;
+    this.startedAt = clock.now();
+    this.turns = new Turns({
+      ...{ self: options.id, storage, transport, clock },
+      groupFor: (message, now) => this.groups.for(message, now),
+      joining: (messages, now) => this.pulses.joining(messages, now),
+      onTurned: (groups) => {
+        this.groups.follow();
+        this.announceClusterState();
+        if (!this.hasSpaces) return;
+        for (const hosted of groups) this.wakeIfLeaderLost(hosted);
+        this.keeper.onTurned(groups);
+        this.reconciler.onTurned(groups);
+        this.pulses.start();
+        this.keeper.start();
+      },
+    });
+    this.groups = new HostedGroups(options, {
+      timeOfDay: () => clock.now(),
+      ...ports,
+      onChange: (group) => this.notify(group),
+      wake: (hosted) => this.turns.wake(hosted),
+      onOpened: (hosted) => {
+        this.monitor(hosted.id, hosted.group);
+        this.turns.add(hosted);
+        this.hasSpaces = true;
+      },
+      onDropped: (hosted) => this.turns.delete(hosted),
+    });
+    this.boot = this.groups.zero.events.boot;
+    storage.onPersisted = (group, seq) => {
+      if (!this.groups.has(group)) return; // it was dropped meanwhile
+      const hosted = this.groups.of(group);
+      hosted.onPersisted(seq);
+      this.turns.wake(hosted);
+    };
+    storage.onSynced = (elapsedMs) => {
+      this.syncs.record(elapsedMs);
+    };
+    this.pulses = new Pulses({
+      ...{ self: this.id, boot: this.boot, directory: options.directoryNumber, clock },
+      intervalMs: options.limits.electionTimeoutMs / 4,
+      silenceMs: () => this.groups.zero.group.raft.view.silenceMs,
+      peers: () => this.servers.map(({ id }) => id),
+      send: (messages) => transport.send(messages),
+      onLost: (peer) => this.onPeerLost(peer),
+      onBack: (peer) => this.onPeerBack(peer),
+    });
+    this.keeper = new SpaceKeeper({
+      ...{ self: this.id, clock, random: ports.random, groups: this.groups },
+      wake: (hosted) => this.turns.wake(hosted),
+      isThere: (id) => this.pulses.isThere(id),
+    });
+    this.reconciler = new SpaceReconciler({ clock, groups: this.groups, wake: (hosted) => this.turns.wake(hosted) });
+    this.removals = new Removals({
+      clock,
+      zero: this.groups.zero,
+      change: (request, plan, done) => this.changeMembership(groupZero, request, { plan }, done),
+    });
+    transport.onMessage = (message) => {
+      if (message.kind === "Pulse") this.pulses.receive(message);
+      else this.turns.receive(message);
+    };
+    transport.onPeerDown = (peer) => this.turns.onPeerDown(peer, this.groups.all);
+    this.monitor(groupZero, this.groups.zero.group);
+    this.turns.add(this.groups.zero);
+  }
+
+  get servers(): readonly Server[] {
+    const { membership } = this.groups.zero.group.raft.view;
+    const { servers } = this.options;
+    const { given } = this.addresses;
+    const isSame = servers.length === given.length && servers.every((server, at) => server === given[at]);
+    if (membership !== this.addresses.membership || !isSame)
+      this.addresses = {
+        membership,
+        given: [...servers],
+        servers: addressBook(membership, [...servers, ...this.relocated.values()]),
+      };
+    return this.addresses.servers;
+  }
+
+  relocate(server: Server): void {
+    this.relocated.set(server.id, server);
+    this.addresses = { ...this.addresses, membership: null };
+    this.notify(groupZero);
+  }
+
+  view(group: GroupId): GroupView {
+    const { raft, machine, ready, catchUp } = this.groupOf(group);
+    const { role, term, leader, isRemoved } = raft.view;
+    const { store } = machine;
+    return {
+      role: role.kind,
+      term,
+      leader,
+      revision: store.revision,
+      appliedIndex: store.appliedIndex,
+      isApplying: store.isApplying,
+      ready: ready && catchUp.state === "current" && this.health.outOfService === null,
+      removed: isRemoved,
+      level: store.level,
+      bytes: store.memory.data,
+    };
+  }
+
+  growthBy(group: GroupId, commands: Uint8Array): Steps<number> {
+    return this.groupOf(group).machine.store.growthBy(commands);
+  }
+
+  get records(): Records {
+    return this.groups.zero.group.machine.store.records;
+  }
+
+  get spaces(): Spaces {
+    return this.groups.zero.group.machine.store.spaces;
+  }
+
+  hosts(group: GroupId): boolean {
+    return this.hasReplica(group) && !this.groups.isAbandoned(group);
+  }
+
+  /** Like {@link hosts}, but includes a replica that serves no requests. */
+  hasReplica(group: GroupId): boolean {
+    return this.groups.has(group);
+  }
+
+  whereIs(group: GroupId): readonly NodeId[] {
+    const space = this.spaces.byId(group);
+    if (space === null) return [];
+    const { membership } = this.groups.zero.group.raft.view;
+    const ids = new Set([...(space.voters ?? membership.voters), ...space.founders]);
+    return [...ids].filter((id) => id !== this.id);
+  }
+
+  get events(): EventLog {
+    return this.groups.zero.events;
+  }
+
+  /** The groups that this node leads, as far as it knows. */
+  get ledGroups(): readonly GroupId[] {
+    return [...this.groups.all].filter(({ group }) => group.raft.view.role.kind === "leader").map(({ id }) => id);
+  }
+
+  get hostedGroups(): readonly GroupId[] {
+    return [...this.groups.all].map(({ id }) => id);
+  }
+
+  /** The groups that are writing a snapshot. */
+  get snapshottingGroups(): readonly GroupId[] {
+    return this.hostedGroups.filter((group) => this.groupOf(group).snapshotter.isTaking);
+  }
+
+  /** The store of a group, for reading only. */
+  storeOf(group: GroupId): StateMachine {
+    return this.groupOf(group).machine.store;
+  }
+
+  /** Whether the node heartbeats of a peer arrive. Only clusters with spaces send them. */
+  hears(peer: NodeId): boolean {
+    return this.pulses.isThere(peer);
+  }
+
+  /** Starts to replace the applied log of a group by a snapshot. Returns false if there is nothing to replace. */
+  compactLog(group: GroupId): boolean {
+    const isStarted = this.groupOf(group).snapshotter.compactLog();
+    if (isStarted) this.turns.wake(this.groups.of(group));
+    return isStarted;
+  }
+
+  eventsOf(group: GroupId): EventLog {
+    return this.groups.of(group).events;
+  }
+
+  rules(group: GroupId): Rules {
+    return this.groupOf(group).machine.store.rules;
+  }
+
+  catchUpOf(group: GroupId): CatchUpState {
+    return this.groupOf(group).catchUp.state;
+  }
+
+  policyFloorOf(group: GroupId): PolicyFloor {
+    return this.groupOf(group).machine.policyFloor;
+  }
+
+  leasesOf(group: GroupId): LeaseIndex {
+    return this.groupOf(group).machine.store.leaseIndex;
+  }
+
+  isEstablishedLeader(group: GroupId): boolean {
+    const { raft, machine } = this.groupOf(group);
+    const { role, log, term } = raft.view;
+    return role.kind === "leader" && log.termAt(machine.appliedIndex) === term;
+  }
+
+  status(group: GroupId): NodeStatus {
+    const status = nodeStatus({
+      options: this.options,
+      group,
+      boot: this.boot,
+      uptimeMs: this.clock.now() - this.startedAt,
+      raft: this.groupOf(group).raft.view,
+      machine: this.groupOf(group).machine,
+      servers: this.servers,
+      counters: this.transport.counters,
+      counted: this.groupOf(group).metrics,
+    });
+    return group === groupZero ? { ...status, health: this.health.status() } : status;
+  }
+
+  metrics(group: GroupId): NodeMetrics {
+    const { metrics, pendingWrites, machine, raft } = this.groupOf(group);
+    const peers = this.servers.flatMap(({ id }) => (id === this.id ? [] : [id]));
+    return nodeMetrics({
+      counted: metrics,
+      syncs: this.syncs,
+      load: { pendingWrites, leases: machine.leases.size },
+      machine: machine.store,
+      raft: raft.view,
+      peers,
+      transport: this.transport,
+    });
+  }
+
+  /** The core's own state, for the invariants of the simulator; not to be changed. */
+  inspect(group: GroupId): Readonly<RaftState> {
+    return this.groupOf(group).raft.view;
+  }
+
+  write(group: GroupId, request: WriteRequest, done: (outcome: WriteOutcome) => void): void {
+    if (group === groupZero) this.removals.onWrite(request.commands);
+    this.groupOf(group).write(request, done);
+    this.turns.wake(this.groups.of(group));
+  }
+
+  read(
+    group: GroupId,
+    request: { readonly queries: Uint8Array; readonly count: number; readonly consistency: Consistency },
+    done: ReadRequest["done"],
+  ): void {
+    if (this.health.outOfService !== null) return done({ kind: "notApplied", reason: "stopping", leader: null });
+    this.groupOf(group).read({ queries: request.queries, count: request.count, done }, request.consistency);
+    this.turns.wake(this.groups.of(group));
+  }
+
+  transferLeader(group: GroupId, to: NodeId | null, done: (outcome: TransferOutcome) => void): void {
+    this.groupOf(group).transferLeader(to, this.clock.now(), done);
+    this.turns.wake(this.groups.of(group));
+  }
+
+  changeMembership(
+    group: GroupId,
+    request: MembershipRequest,
+    { plan }: { readonly plan: boolean },
+    done: (outcome: MembershipOutcome) => void,
+  ): void {
+    this.groupOf(group).changeMembership({ request, servers: this.servers, plan }, this.clock.now(), done);
+    this.turns.wake(this.groups.of(group));
+  }
+
+  changeClusterMembers(change: GuardedChange, done: (outcome: GuardedOutcome) => void): void {
+    this.removals.step(change, done);
+  }
+
+  confirmSpaceVoters(done: (voters: SpaceVoters) => void): void {
+    this.reconciler.confirmVoters(done);
+  }
+
+  openImage(group: GroupId): OpenImage | null {
+    const meta = this.health.outOfService === null ? this.groupOf(group).snapshotMeta() : null;
+    const { store } = this.groupOf(group).machine;
+    return meta === null ? null : { meta, revision: store.revision, keys: store.keyCount, image: store.image() };
+  }
+
+  openRange(group: GroupId, range: CursorRange): RangeCursor | null {
+    return this.health.outOfService === null ? this.groupOf(group).machine.openRange(range) : null;
+  }
+
+  onChange(listener: (group: GroupId) => void): () => void {
+    this.listeners.add(listener);
+    return () => void this.listeners.delete(listener);
+  }
+
+  onRevision(group: GroupId, listener: () => void): () => void {
+    const { revisionListeners } = this.groupOf(group).machine;
+    revisionListeners.add(listener);
+    return () => void revisionListeners.delete(listener);
+  }
+
+  beforeCompaction(group: GroupId, listener: (revision: number) => void): () => void {
+    const { compactionListeners } = this.groupOf(group).machine;
+    compactionListeners.add(listener);
+    return () => void compactionListeners.delete(listener);
+  }
+
+  onPage(group: GroupId, listener: (revision: number) => void): () => void {
+    const { pageListeners } = this.groupOf(group).machine;
+    pageListeners.add(listener);
+    return () => void pageListeners.delete(listener);
+  }
+
+  /** Records an event that originates outside the node. */
+  tell(happened: Happened): void {
+    this.groups.zero.group.tell(happened);
+  }
+
+  /** Completes all pending requests and stops participating. The caller then closes the storage and the transport. */
+  stop(): void {
+    if (this.stopped) return;
+    this.stopped = true;
+    this.turns.stop();
+    this.pulses.stop();
+    this.keeper.stop();
+    this.reconciler.stop();
+    this.groups.stop();
+    this.removals.stop();
+    this.notify(groupZero);
+  }
+
+  /** Quiescent groups that the peer led elect a new leader. Those that this node leads check their quorum. */
+  private onPeerLost(peer: NodeId): void {
+    this.keeper.onPeers();
+    for (const hosted of this.groups.all) {
+      const { raft } = hosted.group;
+      const { rests, leader, role } = raft.view;
+      if (rests && leader === peer) raft.missLeader(this.clock.now());
+      else if (rests && role.kind === "leader" && role.progress.has(peer)) raft.wake(this.clock.now());
+      else continue;
+      this.turns.wake(hosted);
+    }
+  }
+
+  /** A delayed heartbeat can quiesce a group after its leader was reported as lost, and no second report would follow. */
+  private wakeIfLeaderLost(hosted: HostedGroup): void {
+    const { raft } = hosted.group;
+    const { rests, leader } = raft.view;
+    if (!rests || leader === null || !this.pulses.isLost(leader)) return;
+    raft.missLeader(this.clock.now());
+    this.turns.wake(hosted);
+  }
+
+  /** The peer may be missing entries of quiescent groups that this node leads. */
+  private onPeerBack(peer: NodeId): void {
+    this.keeper.onPeers();
+    for (const hosted of this.groups.all) {
+      const { raft } = hosted.group;
+      const { role, rests } = raft.view;
+      if (!rests || role.kind !== "leader" || !role.progress.has(peer)) continue;
+      raft.wake(this.clock.now());
+      this.turns.wake(hosted);
+    }
+  }
+
+  private monitor(id: GroupId, { machine, snapshotter }: Group<StoreMachine>): void {
+    machine.onApplied = (entry) => this.health.onApplied(id, entry);
+    snapshotter.hasRoom = () => this.health.hasRoomForSnapshot(id);
+  }
+
+  private groupOf(group: GroupId): Group<StoreMachine> {
+    return this.groups.of(group).group;
+  }
+
+  private announceClusterState(): void {
+    const { rules, records, level } = this.groups.zero.group.machine.store;
+    const { announced } = this;
+    if (announced?.rules === rules && announced.records === records && announced.level === level) return;
+    this.announced = { rules, records, level };
+    if (announced !== null || level > 0) this.notify(groupZero);
+  }
+
+  private notify(group: GroupId): void {
+    for (const listener of [...this.listeners]) listener(group);
+  }
+}

@@ -1,0 +1,9 @@
+/** The dependencies of a node of the store. */
+import type { StateMachine } from "../mod.ts";
+import type { GroupId } from "../../raft/mod.ts";
+import type { ReplicaPorts } from "../../driver/mod.ts";
+
+export interface NodePorts extends ReplicaPorts {
+  /** Makes the empty state machine of a group. */
+  readonly newMachine: (group: GroupId) => StateMachine;
+}

@@ -1,0 +1,139 @@
+/** The interface of a running node for the service layer. Each callback runs exactly once, possibly synchronously. */
+import type { Rules } from "../../auth/rules.ts";
+import type { EventLog } from "../../events/mod.ts";
+import type { CursorRange, ImageSource, LeaseIndex, RangeCursor, Records, Spaces } from "../mod.ts";
+import type { Steps } from "../../lib/steps.ts";
+import type { GroupId, Index, NodeId, Role, Server, Term } from "../../raft/mod.ts";
+import type {
+  CatchUpState,
+  Consistency,
+  MembershipOutcome,
+  MembershipRequest,
+  ReadOutcome,
+  TransferOutcome,
+  WriteOutcome,
+  WriteRequest,
+} from "../../driver/mod.ts";
+import type { SnapshotMeta } from "../../storage/snapshots.ts";
+import type { NodeHealth } from "./health.ts";
+import type { NodeMetrics } from "./metrics.ts";
+import type { GuardedChange, GuardedOutcome } from "./removals.ts";
+import type { SpaceVoters } from "./space_reconciler.ts";
+import type { NodeStatus } from "./status.ts";
+import type { PolicyFloor } from "./store_machine.ts";
+
+export interface NodeService {
+  readonly id: NodeId;
+  /** The id of the process. */
+  readonly pid: number;
+  readonly health: NodeHealth;
+  /** The events of `default` and of the node itself. */
+  readonly events: EventLog;
+  /** The events of one group. */
+  eventsOf(group: GroupId): EventLog;
+  /** This node's view of one group. Cheap enough to call for every response. */
+  view(group: GroupId): GroupView;
+  /** How many bytes valid `commands` would add to {@link GroupView.bytes}, as far as this node has applied the log. */
+  growthBy(group: GroupId, commands: Uint8Array): Steps<number>;
+  /** The spaces other than `default`, as applied on this node. Each change produces a new object. */
+  readonly spaces: Spaces;
+  /** The cluster records, as far as this node has applied the log. */
+  readonly records: Records;
+  /** Whether this node is currently a member of the group. The other methods accept only hosted groups. */
+  hosts(group: GroupId): boolean;
+  /** The nodes to contact for a group that this node does not host, best first. */
+  whereIs(group: GroupId): readonly NodeId[];
+  /** The access policy, as applied on this node. Each change produces a new object. */
+  rules(group: GroupId): Rules;
+  /** Whether the replica has caught up since this node started. The change to `current` is announced by {@link onChange}. */
+  catchUpOf(group: GroupId): CatchUpState;
+  policyFloorOf(group: GroupId): PolicyFloor;
+  leasesOf(group: GroupId): LeaseIndex;
+  /** Whether this node leads the group and has applied the entries of all earlier leaders. */
+  isEstablishedLeader(group: GroupId): boolean;
+  /** Never blocks. */
+  status(group: GroupId): NodeStatus;
+  /** The node's counters and timings. Never blocks. */
+  metrics(group: GroupId): NodeMetrics;
+  /**
+   * Proposes commands as one unit: all of them land in one entry, in order. The bytes are copied before the call
+   * returns, unless they are `owned`. `stamp` is the {@link Rules.stamp} under which they were authorized.
+   */
+  write(group: GroupId, request: WriteRequest, done: (outcome: WriteOutcome) => void): void;
+  /** Answers `count` queries (wire/rpc_codec, already validated) at one index. The bytes must not change until `done`. */
+  read(
+    group: GroupId,
+    request: { readonly queries: Uint8Array; readonly count: number; readonly consistency: Consistency },
+    done: (outcome: ReadOutcome) => void,
+  ): void;
+  /** Hands leadership to `to`, or to the most caught-up voter when null. Only the leader can. Ends within an election timeout. */
+  transferLeader(group: GroupId, to: NodeId | null, done: (outcome: TransferOutcome) => void): void;
+  /**
+   * Changes voters and learners, on the leader only. With `plan`, only reports what the result would be. Completes when
+   * the new configuration is committed, under any leader.
+   */
+  changeMembership(
+    group: GroupId,
+    request: MembershipRequest,
+    options: { readonly plan: boolean },
+    done: (outcome: MembershipOutcome) => void,
+  ): void;
+  /** Like {@link changeMembership} for `default`, but never removes a node that a space depends on. See removals.ts. */
+  changeClusterMembers(change: GuardedChange, done: (outcome: GuardedOutcome) => void): void;
+  /** The committed voters of the spaces that this node leads, each confirmed by a quorum after this call. */
+  confirmSpaceVoters(done: (voters: SpaceVoters) => void): void;
+  /**
+   * Synchronously opens a snapshot of the applied state; the caller closes it. Null if the node knows no cluster yet,
+   * and while {@link GroupView.isApplying}.
+   */
+  openImage(group: GroupId): OpenImage | null;
+  /**
+   * Opens a cursor on the local replica, without authorization; the caller closes it. Null if this node has not
+   * applied the revision or is out of service.
+   */
+  openRange(group: GroupId, range: CursorRange): RangeCursor | null;
+  /**
+   * Calls `listener` after each change of leader, term, readiness or configuration in a group, and when this node begins or
+   * ceases to host it. Changes of the access policy, cluster records and feature level count for group 0; returns how to stop that.
+   */
+  onChange(listener: (group: GroupId) => void): () => void;
+  /** Calls `listener` after each turn in which the revision of `group` advanced. Returns a function that removes it. */
+  onRevision(group: GroupId, listener: () => void): () => void;
+  /** Calls `listener` just before the history is compacted to a revision. Returns a function that removes it. */
+  beforeCompaction(group: GroupId, listener: (revision: number) => void): () => void;
+  /**
+   * Calls `listener` with the revision of each listing page that this node serves, except the last page. Returns a
+   * function that removes it.
+   */
+  onPage(group: GroupId, listener: (revision: number) => void): () => void;
+  /** The addresses of the cluster's nodes, from the configuration and this node's start options. */
+  readonly servers: readonly Server[];
+  /** Overrides the addresses of another member until this node stops. */
+  relocate(server: Server): void;
+}
+
+/** A snapshot of the state and its log position. */
+export interface OpenImage {
+  readonly meta: SnapshotMeta;
+  readonly revision: number;
+  readonly keys: number;
+  readonly image: ImageSource;
+}
+
+export interface GroupView {
+  readonly role: Role;
+  readonly term: Term;
+  readonly leader: NodeId | null;
+  readonly revision: number;
+  readonly appliedIndex: Index;
+  /** Whether an entry with a heavy command is partly applied. Reads see the previous state until it is complete. */
+  readonly isApplying: boolean;
+  /** Whether a linearizable request could be served now: this node has caught up, and knows a leader that has committed in its term. */
+  readonly ready: boolean;
+  /** Whether this node knows that it has been removed from the cluster. */
+  readonly removed: boolean;
+  /** The feature level of the cluster, as applied on this node. See src/wire/level.ts. */
+  readonly level: number;
+  /** The total size of the keys and values. */
+  readonly bytes: number;
+}

@@ -1,0 +1,129 @@
+/**
+ * Brings the members of the spaces that this node leads in line with the directory and the cluster's members.
+ *
+ * A leader changes its space only after a linearizable read of `default` that began in its current term (rule G4). A
+ * node with an outdated view could otherwise move a space back to a node that is about to be removed.
+ */
+import type { Spaces } from "../mod.ts";
+import { type GroupId, isJoint, type Membership, type MembershipTarget, type NodeId } from "../../raft/mod.ts";
+import type { Clock, HostedGroup } from "../../driver/mod.ts";
+import type { HostedGroups } from "./hosted_groups.ts";
+import { nextMembers } from "./space_members.ts";
+
+/** The committed voters of spaces, as confirmed by their leaders. */
+export type SpaceVoters = ReadonlyMap<GroupId, readonly NodeId[]>;
+
+export interface SpaceReconcilerPorts {
+  readonly clock: Clock;
+  readonly groups: HostedGroups;
+  readonly wake: (hosted: HostedGroup) => void;
+}
+
+/** The pause between passes. It doubles while there is no progress, and is reset by any change. */
+const pauseMsMin = 20;
+const pauseMsMax = 500;
+
+export class SpaceReconciler {
+  /** The groups for the next pass. Idle groups are visited only if the directory or the cluster has changed. */
+  private pending = new Set<HostedGroup>();
+  private directory: Spaces | null = null;
+  private cluster: Membership | null = null;
+  private pauseMs = pauseMsMin;
+  private cancelTimer: (() => void) | null = null;
+  private isReading = false;
+  private isStopped = false;
+
+  constructor(private readonly ports: SpaceReconcilerPorts) {}
+
+  onTurned(turned: readonly HostedGroup[]): void {
+    const { groups } = this.ports;
+    const { spaces } = groups.zero.group.machine.store;
+    const { committedMembership } = groups.zero.group.raft.view;
+    const isChanged = spaces !== this.directory || committedMembership !== this.cluster;
+    this.directory = spaces;
+    this.cluster = committedMembership;
+    for (const hosted of isChanged ? groups.all : turned) if (hosted !== groups.zero) this.pending.add(hosted);
+    this.schedule(isChanged);
+  }
+
+  /**
+   * Reports the spaces that this node leads and that are not in the middle of a change. Every later change of their
+   * members is based on a state of `default` that is at least as recent as this call.
+   */
+  confirmVoters(done: (voters: SpaceVoters) => void): void {
+    const { groups } = this.ports;
+    const confirmed = new Map<GroupId, readonly NodeId[]>();
+    this.readBarrier(groups.zero, (isCurrent) => {
+      const led = [...groups.all].filter((hosted) => hosted !== groups.zero && hosted.group.raft.leadsAndKnows);
+      let waiting = led.length;
+      if (!isCurrent || waiting === 0) return done(confirmed);
+      for (const hosted of led) {
+        this.readBarrier(hosted, (hasQuorum) => {
+          const { raft } = hosted.group;
+          const { membership, log, isVoter } = raft.view;
+          const isSettled = !isJoint(membership) && log.memberships.changedIndex <= log.commitIndex;
+          if (hasQuorum && raft.leadsAndKnows && isVoter && isSettled) confirmed.set(hosted.id, membership.voters);
+          if (--waiting === 0) done(confirmed);
+        });
+      }
+    });
+  }
+
+  stop(): void {
+    this.isStopped = true;
+    this.cancelTimer?.();
+  }
+
+  private schedule(isUrgent: boolean): void {
+    if (this.isStopped || this.pending.size === 0) return;
+    if (this.cancelTimer !== null && (!isUrgent || this.pauseMs === pauseMsMin)) return;
+    const { clock } = this.ports;
+    this.cancelTimer?.();
+    this.pauseMs = isUrgent ? pauseMsMin : Math.min(2 * this.pauseMs, pauseMsMax);
+    this.cancelTimer = clock.at(clock.now() + this.pauseMs, () => {
+      this.cancelTimer = null;
+      if (!this.isReading) this.pass();
+      this.schedule(false);
+    });
+  }
+
+  private pass(): void {
+    const { groups, clock, wake } = this.ports;
+    this.pending = new Set([...this.pending].filter((hosted) => this.targetOf(hosted) !== null));
+    const terms = [...this.pending].map((hosted) => ({ hosted, term: hosted.group.raft.view.term }));
+    if (terms.length === 0) return;
+    this.isReading = true;
+    this.readBarrier(groups.zero, (isCurrent) => {
+      this.isReading = false;
+      for (const { hosted, term } of terms) {
+        const { raft } = hosted.group;
+        const target = isCurrent && raft.view.term === term ? this.targetOf(hosted) : null;
+        if (target === null) continue;
+        this.schedule(raft.changeMembership(target, clock.now()).ok);
+        wake(hosted);
+      }
+    });
+  }
+
+  /** The next configuration of a space; null if there is none or this node does not lead the space. */
+  private targetOf({ id, isGone, group: { raft } }: HostedGroup): MembershipTarget | null {
+    const zero = this.ports.groups.zero.group;
+    const space = zero.machine.store.spaces.byId(id);
+    if (space === null || isGone || !raft.leadsAndKnows || zero.raft.view.isRemoved) return null;
+    return nextMembers(space, raft.view.membership, zero.raft.view.committedMembership);
+  }
+
+  /** A linearizable read without queries. `done` is deferred, because it may act on groups other than the one read. */
+  private readBarrier(hosted: HostedGroup, done: (succeeded: boolean) => void): void {
+    const { clock, wake } = this.ports;
+    hosted.group.read(
+      {
+        queries: new Uint8Array(0),
+        count: 0,
+        done: ({ kind }) => void clock.at(clock.now(), () => done(kind === "answered" && !this.isStopped)),
+      },
+      "linearizable",
+    );
+    wake(hosted);
+  }
+}

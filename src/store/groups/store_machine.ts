@@ -1,0 +1,183 @@
+/** Adapts the key-value store to the driver, and adds the leader's background work: lease expiry and compaction. */
+import {
+  type CursorRange,
+  type LongRead,
+  Pace,
+  type RangeCursor,
+  type ReadOptions,
+  type StateMachine,
+} from "../mod.ts";
+import { assert } from "../../lib/assert.ts";
+import type { ByteWriter } from "../../lib/byte_writer.ts";
+import type { Entry, Index, Millis } from "../../raft/mod.ts";
+import type {
+  ImageSink,
+  ImageSource,
+  Machine,
+  MachineContext,
+  PayloadFormat,
+  Propose,
+  QueryResult,
+} from "../../driver/mod.ts";
+import {
+  compactionIn,
+  payloadHeaderBytes,
+  payloadProblem,
+  payloadStamp,
+  resultsEnd,
+  writePayloadHeader,
+} from "../../wire/mod.ts";
+import { Housekeeping } from "./housekeeping.ts";
+import { LeaseKeeper } from "./lease_keeper.ts";
+import type { NodeLimits } from "./options.ts";
+import { PageHolds } from "./page_holds.ts";
+
+/** The layout of the store's log entries. */
+export const storeFormat: PayloadFormat = {
+  headerBytes: payloadHeaderBytes,
+  writeHeader: writePayloadHeader,
+  check: payloadProblem,
+  resultsEnd,
+};
+
+/** The smallest slice of a group that shares a turn with many others. Keys. */
+const sliceKeysMin = 128;
+
+/** The oldest access policy under which a replica may be served. Each change produces a new object. */
+export interface PolicyFloor {
+  /** The policy revision that authorized the latest write; null after a snapshot, which does not record it. */
+  readonly revision: number | null;
+}
+
+export class StoreMachine implements Machine {
+  readonly format = storeFormat;
+  readonly leases: LeaseKeeper;
+  /** Called after each turn that changed the revision. */
+  readonly revisionListeners = new Set<() => void>();
+  /** Called for each page of a listing except the last, with the listing's revision. */
+  readonly pageListeners = new Set<(revision: number) => void>();
+  /** Called before an entry compacts the history, with the target revision. */
+  readonly compactionListeners = new Set<(revision: number) => void>();
+  /** Called after each entry has been applied completely. */
+  onApplied: (entry: Entry) => void = () => undefined;
+  policyFloor: PolicyFloor = { revision: 0 };
+  private readonly housekeeping: Housekeeping;
+  private readonly onPage: (revision: number) => void;
+  private announcedRevision = 0;
+  /** This group's budget in the current turn, for applying and for each of the two kinds of reads. Keys. */
+  private sliceKeys = 0;
+  private applyCostBeforeTurn = 0;
+  private readonly newReads = new Pace();
+  private readonly longReads = new Pace();
+
+  constructor(
+    readonly store: StateMachine,
+    private readonly limits: NodeLimits,
+    context: MachineContext,
+  ) {
+    assert(limits.applyKeysMax > 0, "applyKeysMax must be positive");
+    // With the current stamp, the leader's own commands can share an entry with client commands.
+    const propose: Propose = (request, done) => context.propose({ ...request, stamp: store.rules.stamp }, done);
+    const holds = new PageHolds(limits.pageHoldMs);
+    this.housekeeping = new Housekeeping(store, { propose, holds });
+    this.leases = new LeaseKeeper(store, { propose, now: context.now });
+    this.onPage = (revision) => {
+      holds.renew(revision, context.now());
+      for (const listener of this.pageListeners) listener(revision);
+    };
+    this.onTurnStart(1);
+  }
+
+  get appliedIndex(): Index {
+    return this.store.appliedIndex;
+  }
+
+  get isApplying(): boolean {
+    return this.store.isApplying;
+  }
+
+  get revision(): number {
+    return this.store.revision;
+  }
+
+  onTurnStart(groupCount: number): void {
+    const { applyKeysMax } = this.limits;
+    this.sliceKeys = Math.min(applyKeysMax, Math.max(sliceKeysMin, Math.floor(applyKeysMax / groupCount)));
+    this.applyCostBeforeTurn = this.store.applyCost;
+    this.newReads.begin(this.sliceKeys);
+    this.longReads.begin(this.sliceKeys);
+  }
+
+  apply(entry: Entry, results: ByteWriter | null): boolean {
+    // Each call gets a whole slice, so that ordinary batches are not split. A turn thus spends up to two slices.
+    if (this.store.applyCost - this.applyCostBeforeTurn >= this.sliceKeys) return false;
+    if (this.compactionListeners.size > 0 && entry.kind === "commands" && !this.isApplying) {
+      const revision = compactionIn(entry.payload);
+      if (revision > 0) for (const listener of this.compactionListeners) listener(revision);
+    }
+    const stamp = entry.kind === "commands" ? payloadStamp(entry.payload) : 0;
+    if (stamp !== 0 && stamp !== this.policyFloor.revision) this.policyFloor = { revision: stamp };
+    const isComplete = this.store.applySlice(entry, results, this.sliceKeys);
+    if (isComplete) this.onApplied(entry);
+    return isComplete;
+  }
+
+  query(queries: Uint8Array, answers: ByteWriter): QueryResult {
+    const end = this.store.read(queries, answers, this.readOptions(this.newReads));
+    if (end !== "unfinished") return end === "needsClock" ? "needsLeader" : end;
+    // The partial responses are dropped, so that reads hold no memory while they wait for their turn.
+    const read = this.store.longRead(queries);
+    return (nextAnswers) => this.goOnReading(read, nextAnswers);
+  }
+
+  private goOnReading(read: LongRead, answers: ByteWriter): QueryResult {
+    const end = read.step(answers, this.readOptions(this.longReads));
+    if (end === "unfinished") return (nextAnswers) => this.goOnReading(read, nextAnswers);
+    if (end === "answered") return { answeredAt: read.index };
+    return end === "needsClock" ? "needsLeader" : end;
+  }
+
+  private readOptions(pace: Pace): ReadOptions {
+    const clock = this.leases.isLeading ? this.leases : null;
+    return { clock, answersBytesMax: this.limits.answerBytesMax, onPage: this.onPage, pace };
+  }
+
+  openRange(range: CursorRange): RangeCursor | null {
+    return this.store.openRange(range, this.onPage);
+  }
+
+  snapshot(): ImageSource {
+    return this.store.image();
+  }
+
+  restore(index: Index): ImageSink {
+    return this.store.restore(index);
+  }
+
+  onSnapshotInstalled(): void {
+    this.policyFloor = { revision: null };
+  }
+
+  get deadline(): Millis {
+    return this.leases.deadline;
+  }
+
+  tick(now: Millis): void {
+    this.leases.run(now);
+  }
+
+  onLeadershipChange(isLeader: boolean, now: Millis): void {
+    this.leases.onLeadershipChange(isLeader);
+    if (isLeader) this.housekeeping.onLeadershipWon(now + this.limits.firstPageHoldMs);
+  }
+
+  onAppliedAsLeader(now: Millis): void {
+    if (this.limits.autoCompaction !== false) this.housekeeping.run(now);
+  }
+
+  onTurnEnd(): void {
+    if (this.revision === this.announcedRevision) return;
+    this.announcedRevision = this.revision;
+    for (const listener of [...this.revisionListeners]) listener();
+  }
+}

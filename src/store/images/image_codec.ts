@@ -1,0 +1,305 @@
+/**
+ * The encoding of an image: the whole state of a store at one applied index. Equal states have identical bytes on every
+ * node (rule S7). Sections appear in ascending tag order, each exactly once. An unknown section is rejected, because
+ * skipping it would produce a different state.
+ *
+ *     image        header, sections, end
+ *     header       u32 magic, u32 format, u53 appliedIndex, u53 revision, u53 compactedRevision,
+ *                  u53 session floor, u53 number of responses ever saved, u53 number of lease grants and renewals
+ *     section      u8 tag, u53 number of items, items
+ *     1 settings   u8 number, u53 value, in the order of their numbers
+ *     2 keys       the live keys, in byte order: stamp, key, value
+ *     3 changes    since the compacted revision, from the newest to the oldest, each with the version that it replaced:
+ *                  u8 flags (1: a delete, 2: it replaced nothing), u53 revision, stamp of the replaced version, key,
+ *                  its value
+ *     4 answers    to requests with an id, in the order in which they were saved:
+ *                  u8 sessionLength, u32 answerLength, u53 born, u53 seq, u53 forgotten, session, answer
+ *     5 leases     in grant order: u53 id, u53 ttlMs, u53 remainingMs, u53 renewal, u53 granted,
+ *                  u8 kind (1: bound, 2: etcd). The keys in section 2 name their leases
+ *     6 level      one u53: the agreed feature level. This and all later sections exist only from format 16 on
+ *     7 rules      users and roles: u32 length, the encoding of src/auth/rules.ts
+ *     8 spaces     the space directory: u32 length, the encoding of src/store/spaces.ts. Only from format 17 on
+ *     9 records    u32 length, the encoding of src/store/records.ts. Only from format 18 on
+ *    10 aliases    of leases: u53 id, i64 alias, u8 used, u53 end revision
+ *    11 compacted  the keys that the compacted revision changed: u32 length, key
+ *     stamp        u16 keyLength, u32 valueLength, u53 createRevision, u53 modRevision, u53 version, u53 lease
+ *     end          u8 255, u53 number of items in all sections, u64 state hash, u32 CRC-32 of everything before it
+ */
+import type { ByteReader } from "../../lib/byte_reader.ts";
+import type { ByteWriter } from "../../lib/byte_writer.ts";
+import { CorruptError } from "../../lib/errors.ts";
+import {
+  keyBytesMax,
+  type KeyState,
+  levelKnown,
+  levelOf,
+  type StoredState,
+  readAlias,
+  writeAlias,
+} from "../../wire/mod.ts";
+import type { KeyPlace } from "../memory/mod.ts";
+import type { LeaseAlias } from "../lease_aliases.ts";
+import type { LeaseState } from "../leases.ts";
+import type { SessionItem } from "../sessions.ts";
+
+export interface ImageHeader {
+  /** The state's format; see {@link formatOf}. */
+  readonly format: number;
+  /** How many of {@link sections} follow. */
+  readonly sectionCount: number;
+  readonly appliedIndex: number;
+  readonly revision: number;
+  readonly compactedRevision: number;
+  readonly sessionFloor: number;
+  readonly savedCount: number;
+  readonly leaseCount: number;
+}
+
+/** The header of a stored response. The session name and the response follow it. */
+export interface AnswerHead extends Omit<SessionItem, "session" | "answer"> {
+  readonly sessionLength: number;
+  readonly answerLength: number;
+}
+
+/** The metadata of a version. The key and value follow it. */
+export interface Stamp extends Omit<KeyState, "value"> {
+  readonly keyLength: number;
+  readonly valueLength: number;
+}
+
+/** The fields that precede the stamp of a change. */
+export interface ChangeHead {
+  readonly isDelete: boolean;
+  readonly replacedNothing: boolean;
+  readonly revision: number;
+}
+
+/** The trailer of an image. */
+export interface ImageEnd {
+  readonly itemCount: number;
+  readonly stateHash: string;
+}
+
+export const settingsSection = 1;
+export const keysSection = 2;
+export const changesSection = 3;
+export const answersSection = 4;
+export const leasesSection = 5;
+export const levelSection = 6;
+export const rulesSection = 7;
+export const spacesSection = 8;
+export const recordsSection = 9;
+export const aliasesSection = 10;
+export const compactedKeysSection = 11;
+/** In encoding order. Each format contains a prefix of this list. */
+export const sections = [
+  settingsSection,
+  keysSection,
+  changesSection,
+  answersSection,
+  leasesSection,
+  levelSection,
+  rulesSection,
+  spacesSection,
+  recordsSection,
+  aliasesSection,
+  compactedKeysSection,
+] as const;
+export const endSection = 255;
+
+export const imageHeaderBytes = 4 + 4 + 6 * 8;
+export const sectionHeadBytes = 1 + 8;
+export const settingBytes = 1 + 8;
+export const stampBytes = 2 + 4 + 4 * 8;
+export const changeHeadBytes = 1 + 8;
+export const answerHeadBytes = 1 + 4 + 3 * 8;
+export const leaseBytes = 5 * 8 + 1;
+export const leaseAliasBytes = 3 * 8 + 1;
+export const levelBytes = 8;
+/** The length prefix of a variable-length item, such as the rules or the space directory. */
+export const lengthHeadBytes = 4;
+/** Between the tag and the checksum. */
+export const imageEndBytes = 8 + 8;
+
+/** "prim". Distinguishes an unrelated file from an image in an unknown format. */
+const magic = 0x7072696d;
+/**
+ * The image format and the number of {@link sections} from each feature level on. Builds f3a0b72 and 157292b read only
+ * the first format, and beb5d7d reads up to the second. A higher format number means that a newer build wrote the
+ * image.
+ */
+const formats = [
+  { level: 0, format: 2, sectionCount: 5 },
+  { level: levelOf.users, format: 16, sectionCount: 7 },
+  { level: levelOf.spaces, format: 17, sectionCount: 8 },
+  { level: levelOf.records, format: 18, sectionCount: 11 },
+] as const;
+
+/** The oldest format that supports the cluster's agreed feature level. */
+export function formatOf(agreed: number): number {
+  return (formats.findLast(({ level }) => level <= agreed) ?? formats[0]).format;
+}
+
+/** The number of {@link sections} in this format. Throws {@link CorruptError} for an unknown format. */
+export function sectionCountOf(format: number): number {
+  const known = formats.find((each) => each.format === format);
+  if (known !== undefined) return known.sectionCount;
+  throw new CorruptError(
+    `the snapshot has format ${format}, but this version of proa supports only ${formatOf(levelKnown)}`,
+  );
+}
+
+const flagDelete = 1;
+const flagReplacedNothing = 2;
+
+export function writeImageHeader(writer: ByteWriter, header: Omit<ImageHeader, "sectionCount">): void {
+  writer.u32(magic);
+  writer.u32(header.format);
+  writer.u53(header.appliedIndex);
+  writer.u53(header.revision);
+  writer.u53(header.compactedRevision);
+  writer.u53(header.sessionFloor);
+  writer.u53(header.savedCount);
+  writer.u53(header.leaseCount);
+}
+
+/** Throws {@link CorruptError}. */
+export function readImageHeader(reader: ByteReader): ImageHeader {
+  if (reader.u32() !== magic) throw new CorruptError("not a key-value snapshot");
+  const format = reader.u32();
+  return {
+    format,
+    sectionCount: sectionCountOf(format),
+    appliedIndex: reader.u53(),
+    revision: reader.u53(),
+    compactedRevision: reader.u53(),
+    sessionFloor: reader.u53(),
+    savedCount: reader.u53(),
+    leaseCount: reader.u53(),
+  };
+}
+
+/** Appends a version: its stamp, key and value. */
+export function writeVersion(writer: ByteWriter, key: KeyPlace, state: StoredState): void {
+  const { slab, offset, length } = state;
+  writer.u16(key.end - key.start);
+  writer.u32(length);
+  writer.u53(state.createRevision);
+  writer.u53(state.modRevision);
+  writer.u53(state.version);
+  writer.u53(state.lease);
+  writer.copy(key.bytes, key.start, key.end);
+  writer.copy(slab.bytes, offset, offset + length);
+}
+
+/** A mutable stamp, reused for each version. */
+export type StampDraft = { -readonly [Name in keyof Stamp]: Stamp[Name] };
+
+export function emptyStamp(): StampDraft {
+  return { keyLength: 0, valueLength: 0, createRevision: 0, modRevision: 0, version: 0, lease: 0 };
+}
+
+/**
+ * Fills in `stamp` and returns the number of key and value bytes that follow. Throws {@link CorruptError} if the key
+ * length is invalid.
+ */
+export function readStamp(reader: ByteReader, stamp: StampDraft): number {
+  stamp.keyLength = reader.u16();
+  if (stamp.keyLength === 0 || stamp.keyLength > keyBytesMax)
+    throw new CorruptError(`a key of ${stamp.keyLength} bytes`);
+  stamp.valueLength = reader.u32();
+  stamp.createRevision = reader.u53();
+  stamp.modRevision = reader.u53();
+  stamp.version = reader.u53();
+  stamp.lease = reader.u53();
+  return stamp.keyLength + stamp.valueLength;
+}
+
+const noStamp = { createRevision: 0, modRevision: 0, version: 0, lease: 0 };
+const nothing: StoredState = { ...noStamp, slab: { bytes: new Uint8Array(0) }, offset: 0, length: 0 };
+
+/** Appends a change and the version it replaced. */
+export function writeChange(
+  writer: ByteWriter,
+  key: KeyPlace,
+  change: { readonly revision: number; readonly isDelete: boolean; readonly replaced: StoredState | null },
+): void {
+  writer.u8((change.isDelete ? flagDelete : 0) | (change.replaced === null ? flagReplacedNothing : 0));
+  writer.u53(change.revision);
+  writeVersion(writer, key, change.replaced ?? nothing);
+}
+
+/** Throws {@link CorruptError}. */
+export function readChangeHead(reader: ByteReader): ChangeHead {
+  const flags = reader.u8();
+  if (flags > (flagDelete | flagReplacedNothing)) throw new CorruptError(`a change has invalid flags ${flags}`);
+  return {
+    isDelete: (flags & flagDelete) !== 0,
+    replacedNothing: (flags & flagReplacedNothing) !== 0,
+    revision: reader.u53(),
+  };
+}
+
+/** Appends the stored response to a request with an id. */
+export function writeAnswer(writer: ByteWriter, { session, answer, born, seq, forgotten }: SessionItem): void {
+  writer.u8(session.length);
+  writer.u32(answer.length);
+  writer.u53(born);
+  writer.u53(seq);
+  writer.u53(forgotten);
+  writer.latin1(session);
+  writer.bytes(answer);
+}
+
+export function readAnswerHead(reader: ByteReader): AnswerHead {
+  return {
+    sessionLength: reader.u8(),
+    answerLength: reader.u32(),
+    born: reader.u53(),
+    seq: reader.u53(),
+    forgotten: reader.u53(),
+  };
+}
+
+export function writeLeaseState(writer: ByteWriter, lease: LeaseState): void {
+  writer.u53(lease.id);
+  writer.u53(lease.ttlMs);
+  writer.u53(lease.remainingMs);
+  writer.u53(lease.renewal);
+  writer.u53(lease.granted);
+  writer.u8(lease.bound ? 1 : lease.restarts === true ? 2 : 0);
+}
+
+/** Throws {@link CorruptError}. */
+export function readLeaseState(reader: ByteReader): LeaseState {
+  const numbers = { id: reader.u53(), ttlMs: reader.u53(), remainingMs: reader.u53() };
+  const counts = { renewal: reader.u53(), granted: reader.u53() };
+  const kind = reader.u8();
+  if (kind > 2) throw new CorruptError(`unknown kind of lease ${kind}`);
+  return { ...numbers, ...counts, bound: kind === 1, restarts: kind === 2 };
+}
+
+export function writeLeaseAlias(writer: ByteWriter, { id, alias, isUsed, endRevision }: LeaseAlias): void {
+  writer.u53(id);
+  writeAlias(writer, alias);
+  writer.u8(isUsed ? 1 : 0);
+  writer.u53(endRevision);
+}
+
+export function readLeaseAlias(reader: ByteReader): LeaseAlias {
+  return { id: reader.u53(), alias: readAlias(reader), isUsed: reader.u8() === 1, endRevision: reader.u53() };
+}
+
+export function writeImageEnd(writer: ByteWriter, { itemCount, stateHash }: ImageEnd): void {
+  writer.u53(itemCount);
+  writer.u32(parseInt(stateHash.slice(0, 8), 16));
+  writer.u32(parseInt(stateHash.slice(8), 16));
+}
+
+export function readImageEnd(reader: ByteReader): ImageEnd {
+  return { itemCount: reader.u53(), stateHash: hex(reader.u32()) + hex(reader.u32()) };
+}
+
+function hex(word: number): string {
+  return word.toString(16).padStart(8, "0");
+}

@@ -1,0 +1,443 @@
+/** Many groups on the same nodes: founded, joined and dropped as the directory says, whatever each node missed of it. */
+import { describe, expect, test } from "bun:test";
+import { ByteWriter } from "../../../src/lib/byte_writer.ts";
+import type { GuardedOutcome, MembershipRequest, SpaceVoters } from "../../../src/store/groups/mod.ts";
+import type { GroupId, NodeId } from "../../../src/raft/mod.ts";
+import { levelOf, type SpaceChange, writeLevel, writeSpaceChange } from "../../../src/wire/mod.ts";
+import { serverOf, TestCluster, textOf } from "./cluster.ts";
+
+class SpacesCluster extends TestCluster {
+  private hasLevel = false;
+
+  /** Changes the directory, and waits until that is committed. */
+  changeSpaces(change: SpaceChange): void {
+    const leader = this.leader();
+    const writers = [new ByteWriter(), new ByteWriter()];
+    const [level, space] = writers;
+    if (level === undefined || space === undefined) return;
+    if (!this.hasLevel) {
+      writeLevel(level, levelOf.spaces);
+      this.write(leader, level.take());
+      this.hasLevel = true;
+    }
+    writeSpaceChange(space, change);
+    const written = this.write(leader, space.take());
+    this.until(() => written.end !== null);
+    expect(written.end?.kind).toBe("applied");
+  }
+
+  /** By all nodes, or by those that are named. */
+  create(name: string, voters: readonly NodeId[] | null = null): GroupId {
+    this.changeSpaces({ kind: "create", name, founders: voters ?? [1, 2, 3], voters, quotaBytes: 0 });
+    const space = this.leader().spaces.named(name);
+    if (space === null) throw new Error("the space was not made");
+    return space.id;
+  }
+
+  remove(id: GroupId): void {
+    this.changeSpaces({ kind: "remove", id });
+  }
+
+  /** Puts a value in a group by its leader. */
+  putIn(group: GroupId, key: string, value: string): void {
+    const put = this.put(this.leader(group), key, value, group);
+    this.until(() => put.end !== null);
+    expect(put.end?.kind).toBe("applied");
+  }
+
+  /** One step of a removal. `meanwhile` runs after the spaces were surveyed and before the leader learns the result. */
+  removeNode(id: NodeId, meanwhile = (): void => undefined): GuardedOutcome | undefined {
+    const outcomes: GuardedOutcome[] = [];
+    const surveys: ((voters: SpaceVoters) => void)[] = [];
+    const change = { request: { kind: "remove", id }, plan: false } as const;
+    this.leader().changeClusterMembers({ ...change, survey: (done) => surveys.push(done) }, (end) =>
+      outcomes.push(end),
+    );
+    this.until(() => surveys.length > 0);
+    const reports: SpaceVoters[] = [];
+    for (const node of this.nodes) node.confirmSpaceVoters((report) => reports.push(report));
+    this.until(() => reports.length === this.nodes.length);
+    meanwhile();
+    surveys[0]?.(new Map(reports.flatMap((report) => [...report])));
+    this.until(() => outcomes.length > 0);
+    return outcomes[0];
+  }
+
+  hostsOf(group: GroupId): readonly NodeId[] {
+    return this.nodes.filter((node) => node.hosts(group)).map(({ id }) => id);
+  }
+}
+
+test("each space has keys, revisions and a leader of its own, and a restart brings all back", () => {
+  const cluster = new SpacesCluster({ nodes: 3 });
+  const [a, b] = [cluster.create("a"), cluster.create("b")];
+  cluster.until(() => cluster.hostsOf(b).length === 3);
+  cluster.putIn(a, "key", "in a");
+  cluster.putIn(b, "key", "in b");
+  cluster.putIn(b, "key", "again");
+  for (const id of [1, 2, 3]) cluster.crash(id);
+  for (const id of [1, 2, 3]) cluster.start(id);
+  for (const [group, text, revision] of [
+    [a, "in a", 2],
+    [b, "again", 3],
+  ] as const) {
+    const get = cluster.get(cluster.leader(group), "key", "linearizable", group);
+    cluster.until(() => get.end !== null);
+    expect(textOf(get)).toBe(text);
+    expect(cluster.leader(group).view(group).revision).toBe(revision);
+  }
+  expect(cluster.leader().view(0).revision).toBe(1);
+});
+
+test("a new space has a leader long before an election timeout is over, and leaders are spread over the founders", () => {
+  const cluster = new SpacesCluster({ nodes: 3 });
+  const groups = Array.from({ length: 6 }, (_, at) => cluster.create(`s${at}`));
+  cluster.advance(cluster.limits.electionTimeoutMs / 4);
+  const leaders = groups.map((group) => cluster.nodes.find((node) => node.view(group).role === "leader")?.id);
+  expect(leaders.toSorted()).toEqual([1, 1, 2, 2, 3, 3]);
+});
+
+test("after a start of all nodes each space has a leader as soon as votes may be given, spread over the nodes", () => {
+  const cluster = new SpacesCluster({ nodes: 3 });
+  const groups = Array.from({ length: 12 }, (_, at) => cluster.create(`s${at}`));
+  cluster.until(() => cluster.hostsOf(groups.at(-1) ?? 0).length === 3);
+  for (const id of [1, 2, 3]) cluster.crash(id);
+  for (const id of [1, 2, 3]) cluster.start(id);
+  cluster.advance(cluster.limits.electionTimeoutMs + 10);
+  const leaders = groups.map((group) => cluster.nodes.find((node) => node.view(group).role === "leader")?.id);
+  expect(leaders.toSorted()).toEqual([1, 1, 1, 1, 2, 2, 2, 2, 3, 3, 3, 3]);
+});
+
+test("a removed space leaves no node anything of it, nor comes back by a replay of the directory (rule G1)", () => {
+  const cluster = new SpacesCluster({ nodes: 3 });
+  const group = cluster.create("gone");
+  cluster.until(() => cluster.hostsOf(group).length === 3);
+  cluster.putIn(group, "key", "value");
+  cluster.remove(group);
+  cluster.until(() => cluster.hostsOf(group).length === 0);
+  const boots = new Set<number>();
+  for (const id of [1, 2, 3]) {
+    expect(cluster.disk(id).storedGroups().groups).toEqual([0]);
+    cluster.crash(id);
+    cluster.start(id);
+    cluster.node(id).onChange((changed) => boots.add(changed));
+  }
+  cluster.leader();
+  cluster.until(() => cluster.nodes.every((node) => node.spaces.wasRemoved(group)));
+  expect(boots).toEqual(new Set([0]));
+});
+
+test("a founder that was down at the creation founds the group when it returns, and one that missed all of it does not", () => {
+  const cluster = new SpacesCluster({ nodes: 3 });
+  const down = cluster.follower().id;
+  cluster.crash(down);
+  const [short, long] = [cluster.create("short"), cluster.create("long")];
+  cluster.putIn(short, "key", "1");
+  cluster.putIn(long, "key", "2");
+  cluster.remove(short);
+  cluster.start(down);
+  cluster.until(() => cluster.hostsOf(long).length === 3);
+  cluster.until(() => textOf(cluster.get(cluster.node(down), "key", "stale", long)) === "2");
+  cluster.until(() => cluster.hostsOf(short).length === 0);
+});
+
+test("a node hosts no group before the directory names it, nor one that it does not found", () => {
+  const cluster = new SpacesCluster({ nodes: 3 });
+  const group = cluster.create("pair", [1, 2]);
+  cluster.putIn(group, "key", "value");
+  cluster.advance(1000);
+  expect(cluster.hostsOf(group)).toEqual([1, 2]);
+  expect(cluster.node(3).whereIs(group).toSorted()).toEqual([1, 2]);
+});
+
+test("a snapshot of the directory's group makes up for creations and removals that a node missed", () => {
+  const limits = { snapshotEntries: 8, trailingEntries: 1 };
+  const cluster = new SpacesCluster({ nodes: 3, limits });
+  const gone = cluster.create("gone");
+  cluster.until(() => cluster.hostsOf(gone).length === 3);
+  const down = cluster.follower().id;
+  cluster.crash(down);
+  const fresh = cluster.create("fresh");
+  cluster.remove(gone);
+  for (let i = 0; i < 30; i++) cluster.changeSpaces({ kind: "change", id: fresh, quotaBytes: i });
+  expect(cluster.leader().status(0).first_index).toBeGreaterThan(20);
+  cluster.start(down);
+  expect(cluster.node(down).hosts(gone)).toBe(true); // as far as its own log goes
+  cluster.until(() => cluster.node(down).hosts(fresh) && !cluster.node(down).hosts(gone));
+});
+
+test("a client whose space is removed gets an end of its request", () => {
+  const cluster = new SpacesCluster({ nodes: 3 });
+  const group = cluster.create("short");
+  const leader = cluster.leader(group);
+  for (const id of [1, 2, 3]) if (id !== leader.id) cluster.network.block(id, leader.id);
+  const put = cluster.put(leader, "key", "value", group);
+  cluster.settle();
+  expect(put.end).toBeNull();
+  for (const id of [1, 2, 3]) if (id !== leader.id) cluster.network.unblock(id, leader.id);
+  cluster.remove(group);
+  cluster.until(() => put.end !== null);
+});
+
+test("a write of one group that is on disk lets go no promise of another (rule G2)", () => {
+  const cluster = new SpacesCluster({ nodes: 3 });
+  const [a, b] = [cluster.create("a"), cluster.create("b")];
+  for (const group of [a, b]) cluster.putIn(group, "key", "1");
+  const [disk, node] = [cluster.disk(1), cluster.node(1)];
+  const { onPersisted } = disk;
+  const held: (() => void)[] = [];
+  disk.onPersisted = (group, seq) => {
+    if (group === b) held.push(() => onPersisted(group, seq));
+    else onPersisted(group, seq);
+  };
+  const matched = (group: GroupId): number | undefined =>
+    cluster
+      .leader(group)
+      .status(group)
+      .peers.find(({ id }) => id === 1)?.match;
+  for (const group of [a, b]) {
+    while (cluster.leader(group) === node) {
+      node.transferLeader(group, 2, () => undefined);
+      cluster.advance(500);
+      for (const confirm of held.splice(0)) confirm();
+    }
+  }
+  const before = matched(b);
+  for (let i = 0; i < 5; i++) for (const group of [a, b]) cluster.putIn(group, "key", `${i}`);
+  cluster.advance(10); // followers learn of the commit
+  expect(matched(b)).toBe(before);
+  expect(matched(a)).toBe(cluster.leader(a).status(a).last_index);
+  for (const confirm of held.splice(0)) confirm();
+  cluster.until(() => matched(b) === cluster.leader(b).status(b).last_index);
+});
+
+describe("a space in which nothing happens rests (rule G3)", () => {
+  /** Spaces that rest, with what each node has sent in their groups since. */
+  const restingCluster = (count: number) => {
+    const cluster = new SpacesCluster({ nodes: 3 });
+    const groups = Array.from({ length: count }, (_, at) => cluster.create(`s${at}`));
+    const rests = (group: GroupId): boolean => cluster.nodes.every((node) => node.inspect(group).rests);
+    cluster.until(() => cluster.hostsOf(groups.at(-1) ?? 0).length === 3 && groups.every(rests));
+    return { cluster, groups, rests };
+  };
+
+  test("but not under a lost leader whose last heartbeat arrives late", () => {
+    const { cluster, groups } = restingCluster(1);
+    const [group = 0] = groups;
+    const leader = cluster.leader(group);
+    const { log, term } = leader.inspect(group);
+    const heartbeat = { kind: "Heartbeat", group, from: leader.id, directory: leader.id, term, rests: true } as const;
+    cluster.crash(leader.id);
+    cluster.until(() => cluster.nodes.every((node) => !node.inspect(group).rests));
+    for (const { id: to } of cluster.nodes)
+      cluster.transports.get(to)?.onMessage({ ...heartbeat, to, commitIndex: log.commitIndex, round: 1, session: 1 });
+    cluster.putIn(group, "key", "value");
+  });
+
+  test("and keeps its leader without a message, until a request wakes it", () => {
+    const { cluster, groups, rests } = restingCluster(3);
+    const terms = groups.map((group) => cluster.leader(group).view(group).term);
+    const sent = (): number => cluster.nodes.reduce((sum, node) => sum + node.status(0).transport.messagesSent, 0);
+    const before = sent();
+    cluster.advance(20_000);
+    expect(groups.map((group) => cluster.leader(group).view(group).term)).toEqual(terms);
+    expect(groups.every(rests)).toBe(true);
+    // Each 120 ms the heartbeats of `default` and their answers, and a pulse from each node to each.
+    expect(sent() - before).toBeLessThan((20_000 / 120) * (4 + 6) * 1.1);
+    const [first = 0, second = 0] = groups;
+    cluster.putIn(first, "key", "value");
+    const reader = cluster.nodes.find((node) => node.view(second).role === "follower") ?? cluster.node(1);
+    const get = cluster.get(reader, "key", "linearizable", second);
+    cluster.until(() => get.end !== null);
+    expect(textOf(get)).toBeNull();
+    cluster.until(() => groups.every(rests));
+    expect(groups.map((group) => cluster.leader(group).view(group).term)).toEqual(terms);
+  });
+
+  test("and elects as usual when the node of its leader dies, while the others notice nothing", () => {
+    const { cluster, groups } = restingCluster(12);
+    const leaderOf = (group: GroupId): NodeId | null => cluster.nodes[0]?.view(group).leader ?? null;
+    const dead = leaderOf(groups[0] ?? 0) ?? 1;
+    const led = groups.filter((group) => leaderOf(group) === dead);
+    const others = groups.filter((group) => !led.includes(group));
+    const termOf = (group: GroupId): number => cluster.nodes[0]?.inspect(group).term ?? 0;
+    cluster.crash(dead);
+    const terms = others.map(termOf);
+    cluster.advance(4 * cluster.limits.electionTimeoutMs);
+    for (const group of led) expect(cluster.nodes.some((node) => node.view(group).role === "leader")).toBe(true);
+    expect(others.map(termOf)).toEqual(terms);
+    cluster.start(dead);
+    cluster.until(() => groups.every((group) => cluster.nodes.every((node) => node.inspect(group).rests)));
+  });
+
+  test("and its leader goes on leading when it writes after a long time, however long the disk takes for that", () => {
+    const { cluster, groups } = restingCluster(1);
+    const [group = 0] = groups;
+    cluster.advance(20_000);
+    const leader = cluster.leader(group);
+    const { term } = leader.view(group);
+    const disks = [1, 2, 3].map((id) => cluster.disk(id));
+    const held: (() => void)[] = [];
+    for (const disk of disks) {
+      const { onPersisted } = disk;
+      disk.onPersisted = (...write) => void held.push(() => onPersisted(...write));
+    }
+    const put = cluster.put(leader, "key", "value", group);
+    cluster.advance(100);
+    while (put.end === null) {
+      for (const confirm of held.splice(0)) confirm();
+      cluster.advance(10);
+    }
+    expect(put.end.kind).toBe("applied");
+    expect(leader.view(group)).toMatchObject({ role: "leader", term });
+  });
+
+  test("and its leader steps down for a follower whose way to it is cut, as in any other group", () => {
+    const { cluster, groups } = restingCluster(1);
+    const [group = 0] = groups;
+    const old = cluster.leader(group);
+    cluster.isolate(old.id);
+    cluster.until(() => cluster.nodes.some((node) => node !== old && node.view(group).role === "leader"));
+    const put = cluster.put(old, "key", "lost", group);
+    cluster.until(() => put.end !== null);
+    expect(put.end?.kind).not.toBe("applied");
+  });
+});
+
+describe("the removal of a node (rule G5)", () => {
+  test("waits until a space has moved off its only voter", () => {
+    const cluster = new SpacesCluster({ nodes: 4 });
+    const [from = 0, to = 0] = [1, 2, 3].filter((id) => id !== cluster.leader().id);
+    const solo = cluster.create("solo", [from]);
+    cluster.putIn(solo, "key", "value");
+    expect(cluster.removeNode(from)).toMatchObject({ blockers: [{ space: "solo", reason: "pinned" }] });
+    cluster.crash(to);
+    cluster.changeSpaces({ kind: "change", id: solo, voters: [to] });
+    cluster.advance(1000);
+    expect(cluster.removeNode(from)).toMatchObject({ blockers: [{ reason: "moving" }] });
+    cluster.start(to);
+    cluster.advance(3000);
+    expect([cluster.removeNode(from)?.kind, cluster.removeNode(from)?.kind]).toEqual(["demoted", "changed"]);
+    cluster.crash(from);
+    expect(textOf(cluster.get(cluster.leader(solo), "key", "stale", solo))).toBe("value");
+    cluster.putIn(solo, "key", "again");
+  });
+
+  test("starts over if a space is created during its check", () => {
+    const cluster = new SpacesCluster({ nodes: 3 });
+    const { id } = cluster.follower();
+    cluster.putIn(cluster.create("all"), "key", "value");
+    expect(cluster.removeNode(id)?.kind).toBe("demoted");
+    cluster.advance(3000);
+    const change = { kind: "create", name: "late", founders: [id], voters: [id], quotaBytes: 0 } as const;
+    const writer = new ByteWriter();
+    writeSpaceChange(writer, change);
+    const outcome = cluster.removeNode(id, () => {
+      cluster.leader().write(0, { commands: writer.take(), count: 1 }, () => undefined);
+    });
+    expect(outcome).toMatchObject({ kind: "refused", reason: "changing" });
+  });
+});
+
+test("the leader of a space keeps its members while it cannot read default (rule G4)", () => {
+  const cluster = new SpacesCluster({ nodes: 5 });
+  const [from = 0, to = 0] = [1, 2, 3].filter((id) => id !== cluster.leader().id);
+  const pair = cluster.create("pair", [from, to]);
+  cluster.putIn(pair, "key", "value");
+  cluster.pause(to);
+  cluster.advance(5 * cluster.limits.electionTimeoutMs);
+  cluster.changeSpaces({ kind: "change", id: pair, voters: [to] });
+  cluster.advance(cluster.limits.electionTimeoutMs);
+  const others = [1, 2, 3, 4, 5].filter((id) => id !== from && id !== to);
+  for (const id of others) cluster.crash(id);
+  cluster.resume(to);
+  if (cluster.leader(pair).id !== from) cluster.leader(pair).transferLeader(pair, from, () => undefined);
+  cluster.advance(5000);
+  expect(cluster.node(from).status(pair)).toMatchObject({ role: "leader", members: { voters: [from, to] } });
+  for (const id of others) cluster.start(id);
+  cluster.until(() => cluster.node(to).status(pair).members.voters.length === 1);
+});
+
+describe("the leaders of spaces", () => {
+  test("follow the members of default, and keep a voter that is wanted no more as a learner", () => {
+    const cluster = new SpacesCluster({ nodes: 3 });
+    const [all, pair] = [cluster.create("all"), cluster.create("pair")];
+    for (const group of [all, pair]) cluster.putIn(group, "key", "value");
+    cluster.changeSpaces({ kind: "change", id: pair, voters: [1, 2] });
+    const membersOf = (group: GroupId) => {
+      const { voters, learners } = cluster.leader(group).status(group).members;
+      return { voters, learners };
+    };
+    cluster.until(() => membersOf(pair).learners.length === 1);
+    expect(membersOf(pair)).toEqual({ voters: [1, 2], learners: [3] });
+    cluster.join(4);
+    const change = (request: MembershipRequest): void => {
+      const changed = cluster.change(cluster.leader(), request);
+      cluster.until(() => changed.end !== null);
+      expect(changed.end?.kind).toBe("changed");
+    };
+    change({ kind: "add", server: serverOf(4) });
+    cluster.advance(2 * cluster.limits.electionTimeoutMs);
+    change({ kind: "promote", id: 4 });
+    cluster.until(() => membersOf(all).voters.length === 4);
+    cluster.until(() => textOf(cluster.get(cluster.node(4), "key", "stale", all)) === "value");
+    const leaving = cluster.leader().id === 3 ? 1 : 3;
+    change({ kind: "remove", id: leaving });
+    cluster.crash(leaving);
+    cluster.until(() => !membersOf(all).voters.includes(leaving) && !membersOf(pair).learners.includes(leaving));
+    expect(membersOf(all).voters).toEqual([1, 2, 3, 4].filter((id) => id !== leaving));
+    cluster.changeSpaces({ kind: "change", id: pair, voters: [2, 4] });
+    cluster.until(() => membersOf(pair).voters.join() === "2,4");
+    cluster.putIn(pair, "key", "again");
+  });
+
+  test("are led by another node once the one that led them has left the cluster, although it still runs", () => {
+    const cluster = new SpacesCluster({ nodes: 3 });
+    const group = cluster.create("all");
+    const leaving = cluster.leader().id === 3 ? 1 : 3;
+    cluster.leader(group).transferLeader(group, leaving, () => undefined);
+    cluster.until(() => cluster.leader(group).id === leaving);
+    const changed = cluster.change(cluster.leader(), { kind: "remove", id: leaving });
+    cluster.until(() => changed.end !== null && cluster.leader(group).id !== leaving);
+    cluster.until(() => !cluster.leader(group).status(group).members.voters.includes(leaving));
+  });
+
+  test("spread leadership over the nodes once one is back, and leave alone what was handed over on purpose", () => {
+    const cluster = new SpacesCluster({ nodes: 3 });
+    const groups = Array.from({ length: 9 }, (_, at) => cluster.create(`s${at}`));
+    cluster.until(() => cluster.hostsOf(groups.at(-1) ?? 0).length === 3);
+    const leaderOf = (group: GroupId): NodeId => cluster.leader(group).id;
+    const [asked = 0] = groups.filter((group) => leaderOf(group) !== 3);
+    cluster.leader(asked).transferLeader(asked, 3, () => undefined);
+    cluster.until(() => leaderOf(asked) === 3);
+    const down = cluster.leader().id === 1 ? 2 : 1;
+    cluster.crash(down);
+    for (const group of groups) expect(leaderOf(group)).not.toBe(down);
+    cluster.start(down);
+    cluster.until(() => groups.filter((group) => leaderOf(group) === down).length >= 3);
+    if (down !== 3) expect(leaderOf(asked)).toBe(3);
+    const terms = groups.map((group) => cluster.leader(group).view(group).term);
+    cluster.advance(20_000);
+    expect(groups.map((group) => cluster.leader(group).view(group).term)).toEqual(terms);
+  });
+});
+
+test("many spaces in one entry are founded and dropped over several turns", () => {
+  const cluster = new SpacesCluster({ nodes: 3 });
+  const first = cluster.create("first");
+  const ids = Array.from({ length: 100 }, (_, at) => first + 1 + at);
+  const leader = cluster.leader();
+  const hosted = (): number => ids.filter((id) => leader.hasReplica(id)).length;
+  const changeAll = (changeOf: (id: GroupId) => SpaceChange): void => {
+    const writer = new ByteWriter();
+    for (const id of ids) writeSpaceChange(writer, changeOf(id));
+    leader.write(0, { commands: writer.take(), count: ids.length }, () => undefined);
+    for (let before = hosted(); cluster.clock.runDeferred() || cluster.network.deliverOne(); before = hosted())
+      expect(Math.abs(hosted() - before)).toBeLessThanOrEqual(32);
+  };
+  changeAll((id) => ({ kind: "create", name: `s${id}`, founders: [1, 2, 3], voters: null, quotaBytes: 0 }));
+  expect(hosted()).toBe(ids.length);
+  cluster.putIn(first + ids.length, "key", "value");
+  changeAll((id) => ({ kind: "remove", id }));
+  expect(hosted()).toBe(0);
+});

@@ -1,0 +1,92 @@
+/** What is kept for clients that read page by page: for how long, how much, and at which nodes. */
+import { expect, test } from "bun:test";
+import { Store } from "../../../src/store/mod.ts";
+import { Housekeeping } from "../../../src/store/groups/housekeeping.ts";
+import { PageHolds } from "../../../src/store/groups/page_holds.ts";
+import { apply, put } from "../driver.ts";
+
+const holdMs = 60_000;
+
+test("a revision is held from its last page on, and the oldest counts", () => {
+  const holds = new PageHolds(holdMs);
+  expect(holds.oldest(0)).toBe(Infinity);
+  holds.renew(50, 0);
+  holds.renew(40, 10_000);
+  holds.renew(70, 20_000);
+  expect(holds.oldest(20_000)).toBe(40);
+  holds.renew(40, 50_000);
+  expect(holds.oldest(109_999)).toBe(40);
+  expect(holds.oldest(110_000)).toBe(Infinity);
+  holds.renew(90, 200_000);
+  holds.renew(95, 230_000);
+  expect(holds.oldest(260_000)).toBe(95);
+  expect(holds.oldest(290_000)).toBe(Infinity);
+});
+
+test("many pages of a moment are held as one, none of them for less", () => {
+  const holds = new PageHolds(holdMs);
+  for (let revision = 1; revision <= 1000; revision++) holds.renew(revision, revision);
+  expect(holds.oldest(holdMs)).toBeLessThanOrEqual(2);
+  expect(holds.oldest(holdMs + 999)).toBeLessThanOrEqual(1000);
+  expect(holds.oldest(holdMs + 2000)).toBe(Infinity);
+});
+
+test("listings that follow one another closely do not hold the revision of the first for longer", () => {
+  const holds = new PageHolds(holdMs);
+  const pauseMs = 100;
+  for (let revision = 1; revision <= 6000; revision++) holds.renew(revision, revision * pauseMs);
+  const oldest = 6000 - holdMs / pauseMs;
+  expect(holds.oldest(6000 * pauseMs)).toBeGreaterThan(oldest - 20);
+  expect(holds.oldest(6000 * pauseMs)).toBeLessThanOrEqual(oldest + 1);
+});
+
+/** A store whose settings let it keep little, with a leader that looks after it. */
+function kept(): { store: Store; holds: PageHolds; leader: Housekeeping; proposed: number[] } {
+  const store = new Store();
+  apply(store, { kind: "set", settings: { history_revisions: 10, history_bytes: 100_000 } });
+  const holds = new PageHolds(holdMs);
+  const proposed: number[] = [];
+  const propose = (): void => void proposed.push(store.revision);
+  return { store, holds, leader: new Housekeeping(store, { propose, holds }), proposed };
+}
+
+function overwrite(store: Store, times: number): void {
+  for (let count = 0; count < times; count++) apply(store, put("x", "v".repeat(100)));
+}
+
+test("nothing that is read is compacted while its next page may come, and then it is", () => {
+  const { store, holds, leader, proposed } = kept();
+  overwrite(store, 5);
+  holds.renew(1, 0);
+  overwrite(store, 100);
+  leader.run(holdMs - 1);
+  expect(proposed).toEqual([]);
+  leader.run(holdMs);
+  expect(proposed).toEqual([store.revision]);
+});
+
+test("what is held for readers has a limit", () => {
+  const { store, holds, leader, proposed } = kept();
+  holds.renew(1, 0);
+  overwrite(store, 1000);
+  leader.run(1);
+  expect(proposed).toEqual([]);
+  overwrite(store, 2000);
+  leader.run(1);
+  expect(proposed).toEqual([store.revision]);
+});
+
+test("a new leader waits for the pages that its predecessor was asked for, unless the store is new", () => {
+  const { store, leader, proposed } = kept();
+  leader.onLeadershipWon(1000);
+  overwrite(store, 50);
+  leader.run(1);
+  expect(proposed).toHaveLength(1);
+  const next = kept();
+  overwrite(next.store, 50);
+  next.leader.onLeadershipWon(1000);
+  next.leader.run(999);
+  expect(next.proposed).toEqual([]);
+  next.leader.run(1000);
+  expect(next.proposed).toHaveLength(1);
+});

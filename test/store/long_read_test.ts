@@ -1,0 +1,194 @@
+/** Reads that take several slices return the same responses as a read of the state at which they began. */
+import { describe, expect, test } from "bun:test";
+import { Pace, Store } from "../../src/store/mod.ts";
+import { ByteReader } from "../../src/lib/byte_reader.ts";
+import { ByteWriter } from "../../src/lib/byte_writer.ts";
+import { type Random, seededRandom } from "../../src/lib/random.ts";
+import {
+  type RangeAnswer,
+  readGetAnswer,
+  readRangeAnswer,
+  writeChanges,
+  writeCount,
+  writeGet,
+  writeGetAt,
+  writeHistory,
+  writeRange,
+} from "../../src/wire/mod.ts";
+import {
+  apply,
+  bytes,
+  compact,
+  del,
+  delRange,
+  nextEntry,
+  payloadOf,
+  put,
+  range,
+  read,
+  reopened,
+  thrown,
+} from "./driver.ts";
+
+function keyOf(random: Random): string {
+  return `k${random.integer(0, 300)}`;
+}
+
+/** Changes many keys, so that a revision from before shows few of those that there are. */
+function change(store: Store, random: Random): void {
+  apply(
+    store,
+    ...Array.from({ length: 80 }, () => (random.next() < 0.6 ? put(keyOf(random), "new") : del(keyOf(random)))),
+  );
+}
+
+function listing(options: { readonly revision: number | null; readonly limit?: number }): Uint8Array {
+  const { revision, limit = null } = options;
+  const writer = new ByteWriter();
+  writeRange(writer, { start: bytes(""), end: null, limit, keysOnly: false, revision });
+  return writer.take();
+}
+
+/** Reads in calls that pass over `keysMax` keys each, with `between` after all but the last. */
+function readInCalls(
+  store: Store,
+  queries: Uint8Array,
+  keysMax: number,
+  between: () => void,
+): { answers: ByteReader; calls: number } {
+  const answers = new ByteWriter();
+  const long = store.longRead(queries);
+  for (let calls = 1; ; calls++) {
+    const end = long.step(answers, { clock: null, answersBytesMax: Infinity, pace: new Pace(keysMax) });
+    if (end === "answered") return { answers: new ByteReader(answers.take()), calls };
+    if (end !== "unfinished") throw new Error(`the read ended as ${end}`);
+    between();
+  }
+}
+
+function pageOf({ items, more }: RangeAnswer): Omit<RangeAnswer, "revision"> {
+  return { items, more };
+}
+
+describe("a listing at an old revision in several calls", () => {
+  for (const seed of [1, 2, 3, 4]) {
+    test(`shows that revision while commands go on (seed ${seed})`, () => {
+      const random = seededRandom(seed);
+      const store = new Store();
+      change(store, random);
+      const { revision } = store;
+      change(store, random);
+      for (const [keysMax, limit] of [
+        [1, 1000],
+        [3, 5],
+        [20, 40],
+      ] as const) {
+        const expected = range(store, { revision, limit });
+        const query = listing({ revision, limit });
+        const { answers, calls } = readInCalls(store, query, keysMax, () => {
+          apply(store, put(keyOf(random), "later"), del(keyOf(random)));
+        });
+        const answer = readRangeAnswer(answers);
+        expect(answer).toEqual(expected);
+        expect(calls).toBeGreaterThan(1);
+      }
+    });
+  }
+
+  test("comes with the other answers of its request, all from one state", () => {
+    const store = new Store();
+    apply(store, put("old", "1"));
+    apply(store, ...Array.from({ length: 50 }, (_, at) => put(`k${at}`, "")));
+    const writer = new ByteWriter();
+    writeGet(writer, bytes("old"));
+    for (let count = 0; count < 3; count++) writer.bytes(listing({ revision: 2 }));
+    writeGet(writer, bytes("old"));
+    const { revision } = store;
+    const { answers, calls } = readInCalls(store, writer.take(), 10, () => apply(store, put("old", "2")));
+    expect(calls).toBeGreaterThan(15);
+    const first = readGetAnswer(answers);
+    for (let count = 0; count < 3; count++) expect(readRangeAnswer(answers).items).toHaveLength(1);
+    expect(readGetAnswer(answers)).toEqual(first);
+    expect(first.revision).toBe(revision);
+  });
+
+  test("says so when its revision is compacted meanwhile", () => {
+    const store = new Store();
+    apply(store, put("old", "1"));
+    apply(store, ...Array.from({ length: 50 }, (_, at) => put(`k${at}`, "")));
+    const { answers } = readInCalls(store, listing({ revision: 2 }), 10, () => apply(store, compact(store.revision)));
+    expect(thrown(() => readRangeAnswer(answers))).toMatchObject({ code: "COMPACTED" });
+  });
+
+  test("begins anew when a snapshot takes the place of the store", () => {
+    const store = new Store();
+    apply(store, ...Array.from({ length: 30 }, (_, at) => put(`a${at}`, "1")));
+    const { revision } = store;
+    apply(store, ...Array.from({ length: 50 }, (_, at) => put(`k${at}`, "")));
+    const expected = range(store, { revision });
+    const other = reopened(store);
+    apply(other, delRange("a", "b"), put("a5", "2"));
+    let restored = false;
+    const { answers } = readInCalls(store, listing({ revision }), 10, () => {
+      if (restored) return;
+      restored = true;
+      const image = other.image();
+      const sink = store.restore(other.appliedIndex);
+      for (let slice = image.next(500); slice !== null; slice = image.next(500)) sink.push(slice);
+      sink.finish();
+    });
+    expect(pageOf(readRangeAnswer(answers))).toEqual(pageOf(expected));
+  });
+
+  test("goes on while a heavy command is applied", () => {
+    const random = seededRandom(9);
+    const store = new Store();
+    change(store, random);
+    const { revision } = store;
+    change(store, random);
+    const expected = range(store, { revision });
+    const entry = nextEntry(store, payloadOf([delRange("", null)]));
+    expect(store.applySlice(entry, null, 5)).toBe(false);
+    let isApplied = false;
+    const { answers } = readInCalls(store, listing({ revision }), 3, () => {
+      isApplied ||= store.applySlice(entry, null, 5);
+    });
+    expect(pageOf(readRangeAnswer(answers))).toEqual(pageOf(expected));
+  });
+});
+
+/** Each writes a query whose cost grows with the store, given a revision from before the latest 200 changes. */
+const expensive: Readonly<Record<string, (writer: ByteWriter, revision: number) => void>> = {
+  listings: (writer) => writer.bytes(listing({ revision: null })),
+  "counts at an old revision": (writer, revision) => writeCount(writer, { start: bytes(""), end: null, revision }),
+  "gets at an old revision": (writer, revision) => writeGetAt(writer, { key: bytes("hot"), revision }),
+  histories: (writer) => writeHistory(writer, { key: bytes("hot"), below: null, limit: null }),
+  "watches without a match": (writer, revision) =>
+    writeChanges(writer, { start: bytes("x"), end: null, from: { revision, skip: 0 }, previous: false, only: null }),
+};
+
+for (const [name, write] of Object.entries(expensive))
+  test(`a request with many ${name} is served in slices from one state`, () => {
+    const store = new Store();
+    apply(store, ...Array.from({ length: 300 }, (_, at) => put(`k${at}`, "")));
+    const { revision } = store;
+    apply(store, ...Array.from({ length: 200 }, () => put("hot", "")));
+    const writer = new ByteWriter();
+    for (let count = 0; count < 20; count++) write(writer, revision);
+    const queries = writer.take();
+    const expected = read(store, queries);
+    const options = { clock: null, answersBytesMax: Infinity, pace: new Pace(100) };
+    expect(store.read(queries, new ByteWriter(), options)).toBe("unfinished");
+    const { answers, calls } = readInCalls(store, queries, 100, () => apply(store, put("hot", "new"), put("x", "")));
+    expect(calls).toBeGreaterThanOrEqual(20);
+    expect(Buffer.compare(answers.bytes(answers.remaining), expected.bytes(expected.remaining))).toBe(0);
+  });
+
+test("a listing ends even if every revision is compacted at once", () => {
+  const store = new Store();
+  apply(store, ...Array.from({ length: 50 }, (_, at) => put(`k${at}`, "")));
+  const { answers } = readInCalls(store, listing({ revision: null }), 10, () =>
+    apply(store, put("k1", "new"), compact(store.revision + 1)),
+  );
+  expect(readRangeAnswer(answers)).toEqual(range(store));
+});

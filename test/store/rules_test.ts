@@ -1,0 +1,176 @@
+/** Users and roles in the store: what an entry does that was checked by rules which no longer hold, and what an image keeps. */
+import { describe, expect, test } from "bun:test";
+import { Rules } from "../../src/auth/rules.ts";
+import { Store } from "../../src/store/mod.ts";
+import { ByteReader } from "../../src/lib/byte_reader.ts";
+import { ByteWriter } from "../../src/lib/byte_writer.ts";
+import {
+  type CommandResult,
+  keyBytes,
+  readResult,
+  type RulesChange,
+  writeAs,
+  writeCompact,
+  writeDeleteRange,
+  writeLease,
+  writeLevel,
+  writeOnce,
+  writePayloadHeader,
+  writePut,
+  writeRules,
+} from "../../src/wire/mod.ts";
+import { get, range } from "./driver.ts";
+
+const app = { space: "default", access: "readwrite", start: keyBytes("app/"), end: keyBytes("app0") } as const;
+const users: readonly RulesChange[] = [
+  { kind: "addUser", name: "root", secret: keyBytes("x") },
+  { kind: "giveRole", name: "root", role: "root" },
+  { kind: "addRole", name: "app" },
+  { kind: "allow", name: "app", right: app },
+  { kind: "addUser", name: "ada", secret: keyBytes("x") },
+  { kind: "giveRole", name: "ada", role: "app" },
+  { kind: "enable", secret: keyBytes("secret") },
+];
+
+type Write = (writer: ByteWriter) => void;
+const put =
+  (key: string, lease = 0): Write =>
+  (writer) =>
+    writePut(writer, { key: keyBytes(key), value: keyBytes("1"), ifRevision: null, lease });
+const change =
+  (...changes: readonly RulesChange[]): Write =>
+  (writer) =>
+    writeRules(writer, changes);
+const as =
+  (user: string, write: Write): Write =>
+  (writer) => {
+    const command = new ByteWriter();
+    write(command);
+    writeAs(writer, user, command.take());
+  };
+
+/** Applies one entry whose commands were checked by the rules of `stamp`. */
+function apply(store: Store, stamp: number, ...writes: readonly Write[]): readonly CommandResult[] {
+  const payload = new ByteWriter();
+  writePayloadHeader(payload, stamp);
+  for (const write of writes) write(payload);
+  const results = new ByteWriter();
+  const index = store.appliedIndex + 1;
+  store.apply({ index, term: 1, kind: "commands", payload: payload.take(), checksum: 0 }, results);
+  const reader = new ByteReader(results.take());
+  return writes.map(() => {
+    const result = readResult(reader);
+    return { ...result, body: result.body?.slice() };
+  });
+}
+
+function storeWithUsers(): Store {
+  const store = new Store();
+  apply(store, 0, (writer) => writeLevel(writer, 1), change(...users));
+  return store;
+}
+
+const statuses = (results: readonly CommandResult[]): readonly string[] => results.map(({ status }) => status);
+
+describe("an entry that was checked by other rules", () => {
+  test("changes nothing, whatever it holds", () => {
+    const store = storeWithUsers();
+    const { stamp } = store.rules;
+    expect(statuses(apply(store, stamp, put("app/a")))).toEqual(["ok"]);
+    apply(store, stamp, change({ kind: "takeRole", name: "ada", role: "app" }));
+    const before = [range(store), store.revision];
+    const once: Write = (writer) => {
+      const commands = new ByteWriter();
+      put("app/d")(commands);
+      writeOnce(writer, { born: 0, session: "s", seq: 1, commands: commands.take() });
+    };
+    const all: Write = (writer) => writeDeleteRange(writer, { start: keyBytes(""), end: null });
+    for (const old of [stamp, 0]) {
+      expect(statuses(apply(store, old, put("app/b"), put("app/a")))).toEqual(["rulesChanged", "rulesChanged"]);
+      expect(statuses(apply(store, old, all, once, change({ kind: "disable" })))).toEqual(
+        Array(3).fill("rulesChanged"),
+      );
+    }
+    expect([range(store), store.revision]).toEqual(before);
+    expect(statuses(apply(store, store.rules.stamp, once))).toEqual(["ok"]); // it was not taken for done
+    expect(get(store, "app/d")).not.toBeNull();
+  });
+
+  test("is one from the command on that changes the rules in it", () => {
+    const store = storeWithUsers();
+    const results = apply(store, store.rules.stamp, put("a"), change({ kind: "deleteUser", name: "ada" }), put("b"));
+    expect(statuses(results)).toEqual(["ok", "ok", "rulesChanged"]);
+  });
+
+  test("still does what the leader does of its own accord", () => {
+    const store = storeWithUsers();
+    apply(store, store.rules.stamp, put("app/a"), put("app/a"));
+    const { stamp } = store.rules;
+    const [granted] = apply(store, stamp, (writer) => writeLease(writer, { kind: "grant", id: 7, ttlMs: 1000 }));
+    apply(store, stamp, put("app/leased", 7), change({ kind: "deleteUser", name: "ada" }));
+    const expire: Write = (writer) => writeLease(writer, { kind: "expire", id: 7, renewal: 1 });
+    const results = apply(store, stamp, (writer) => writeCompact(writer, 2), expire);
+    expect([granted?.status, ...statuses(results), results[1]?.changed]).toEqual(["ok", "ok", "ok", 1]);
+  });
+
+  test("counts for everything once rules are not enforced", () => {
+    const store = storeWithUsers();
+    const { stamp } = store.rules;
+    apply(store, stamp, change({ kind: "disable" }));
+    expect(statuses(apply(store, stamp, put("a")))).toEqual(["ok"]);
+    expect(statuses(apply(store, 0, put("b")))).toEqual(["ok"]);
+  });
+});
+
+test("a lease ends and is renewed by a user that may write its keys, as they are then", () => {
+  const store = storeWithUsers();
+  const { stamp } = store.rules;
+  apply(store, stamp, (writer) => writeLease(writer, { kind: "grant", id: 7, ttlMs: 1000 }), put("app/a", 7));
+  const revoke = as("ada", (writer) => writeLease(writer, { kind: "revoke", id: 7 }));
+  const renew = as("ada", (writer) => writeLease(writer, { kind: "renew", id: 7 }));
+  apply(store, stamp, put("other", 7)); // of root, after ada was let in and before her command
+  const [refused, renewed] = apply(store, stamp, revoke, renew);
+  expect([refused?.status, Buffer.from(refused?.body ?? []).toString(), renewed?.status]).toEqual([
+    "forbidden",
+    "other",
+    "ok",
+  ]);
+  expect(
+    statuses(
+      apply(
+        store,
+        stamp,
+        as("nobody", (writer) => writeLease(writer, { kind: "renew", id: 7 })),
+      ),
+    ),
+  ).toEqual(["forbidden"]);
+  apply(store, stamp, put("other"));
+  expect(apply(store, stamp, revoke)[0]).toMatchObject({ status: "ok", changed: 1 });
+});
+
+test("an image keeps users and roles, and one without them is as it was", () => {
+  const store = storeWithUsers();
+  apply(store, store.rules.stamp, put("app/a"));
+  const copy = new Store();
+  const sink = copy.restore(store.appliedIndex);
+  const image = store.image();
+  for (let slice = image.next(7); slice !== null; slice = image.next(7)) sink.push(slice);
+  sink.finish();
+  expect([copy.level, copy.stateHash(), copy.rules.encode()]).toEqual([1, store.stateHash(), store.rules.encode()]);
+  const header = new Store().image().next(8);
+  expect([...(header ?? [])].slice(4)).toEqual([0, 0, 0, 2]);
+});
+
+test("rules are the same whatever the order of their changes", () => {
+  const after = (changes: readonly RulesChange[]): Rules => {
+    const rules = Rules.none.after(changes);
+    if (!(rules instanceof Rules)) throw new Error(rules.reason);
+    return rules;
+  };
+  const some: readonly RulesChange[] = ["b", "c", "a"].map((name) => ({ kind: "addRole", name }));
+  expect(after(some).encode()).toEqual(after(some.toReversed()).encode());
+  expect(after(users).after([{ kind: "takeRole", name: "root", role: "root" }])).toEqual({
+    reason: "lastRoot",
+    name: "root",
+  });
+});

@@ -1,0 +1,138 @@
+/** The directory of spaces in the store: what changes come to, and what an image keeps of it. */
+import { describe, expect, test } from "bun:test";
+import { Spaces, spacesMax, Store } from "../../src/store/mod.ts";
+import { ByteReader } from "../../src/lib/byte_reader.ts";
+import { ByteWriter } from "../../src/lib/byte_writer.ts";
+import { CorruptError } from "../../src/lib/errors.ts";
+import { isSpaceName } from "../../src/lib/space_name.ts";
+import {
+  type CommandResult,
+  CommandCursor,
+  decodeSpaceChange,
+  keyBytes,
+  levelOf,
+  readResult,
+  readSpaceId,
+  readSpaceProblem,
+  type Space,
+  type SpaceChange,
+  validateCommands,
+  writeLevel,
+  writePayloadHeader,
+  writePut,
+  writeSpaceChange,
+} from "../../src/wire/mod.ts";
+
+const founding = { founders: [1, 2, 3], voters: null, quotaBytes: 0 } as const;
+const create = (name: string, more: Partial<Space> = {}): SpaceChange => ({
+  kind: "create",
+  name,
+  ...founding,
+  ...more,
+});
+
+type Write = (writer: ByteWriter) => void;
+
+function apply(store: Store, write: Write): CommandResult {
+  const payload = new ByteWriter();
+  writePayloadHeader(payload, 0);
+  write(payload);
+  const results = new ByteWriter();
+  const index = store.appliedIndex + 1;
+  store.apply({ index, term: 1, kind: "commands", payload: payload.take(), checksum: 0 }, results);
+  return readResult(new ByteReader(results.take()));
+}
+
+const change = (store: Store, what: SpaceChange): CommandResult =>
+  apply(store, (writer) => writeSpaceChange(writer, what));
+
+const names = (store: Store): readonly string[] => store.spaces.list.map(({ id, name }) => `${id}:${name}`);
+
+function problemOf({ status, body }: CommandResult): unknown {
+  return status === "spaceRefused" ? readSpaceProblem(body ?? new Uint8Array()) : status;
+}
+
+describe("the directory", () => {
+  test("gives each space an id that never comes back", () => {
+    const store = new Store();
+    expect(store.spaces).toBe(Spaces.none);
+    const made = ["a", "b"].map((name) => readSpaceId(change(store, create(name)).body ?? new Uint8Array()));
+    expect(made).toEqual([1, 2]);
+    change(store, { kind: "remove", id: 2 });
+    change(store, create("b"));
+    expect(names(store)).toEqual(["1:a", "3:b"]);
+    expect([0, 1, 2, 3, 4].map((id) => store.spaces.wasRemoved(id))).toEqual([false, false, true, false, false]);
+    expect([store.spaces.named("b")?.id, store.spaces.named("default"), store.revision]).toEqual([3, null, 1]);
+  });
+
+  test("says why a change is none, and stays as it is", () => {
+    const store = new Store();
+    change(store, create("a"));
+    const before = store.spaces;
+    expect(problemOf(change(store, create("a")))).toEqual({ reason: "exists", name: "a" });
+    expect(problemOf(change(store, create("default")))).toEqual({ reason: "exists", name: "default" });
+    expect(problemOf(change(store, { kind: "remove", id: 2 }))).toEqual({ reason: "noSpace", name: "2" });
+    expect(problemOf(change(store, { kind: "change", id: 0, quotaBytes: 1 }))).toEqual({
+      reason: "noSpace",
+      name: "0",
+    });
+    expect(store.spaces).toBe(before);
+    for (let i = 1; i < spacesMax; i++) change(store, create(`n${i}`));
+    expect(problemOf(change(store, create("more")))).toMatchObject({ reason: "tooMany" });
+  });
+
+  test("changes what is named, and nothing else", () => {
+    const store = new Store();
+    change(store, create("a", { quotaBytes: 5 }));
+    change(store, { kind: "change", id: 1, voters: [2] });
+    expect(store.spaces.list).toEqual([{ id: 1, name: "a", founders: [1, 2, 3], voters: [2], quotaBytes: 5 }]);
+    change(store, { kind: "change", id: 1, voters: null, quotaBytes: 0 });
+    expect(store.spaces.list).toEqual([{ id: 1, name: "a", ...founding }]);
+  });
+});
+
+test("an image keeps the directory, and older builds read one without", () => {
+  const formatOf = (store: Store): number | undefined => store.image().next(8)?.at(-1);
+  const store = new Store();
+  apply(store, (writer) => writeLevel(writer, levelOf.users));
+  expect(formatOf(store)).toBe(16);
+  const hash = store.stateHash();
+  apply(store, (writer) => writeLevel(writer, levelOf.spaces));
+  change(store, create("a", { quotaBytes: 2 ** 40 }));
+  change(store, create("b", { voters: [1, 4] }));
+  change(store, { kind: "remove", id: 1 });
+  expect([formatOf(store), store.stateHash() === hash]).toEqual([17, false]);
+  const copy = new Store();
+  const sink = copy.restore(store.appliedIndex);
+  const image = store.image();
+  for (let slice = image.next(7); slice !== null; slice = image.next(7)) sink.push(slice);
+  sink.finish();
+  expect([copy.stateHash(), copy.spaces.list, copy.spaces.nextId]).toEqual([store.stateHash(), store.spaces.list, 3]);
+});
+
+test("names are of small letters, digits and hyphens", () => {
+  expect(["a", "team-a", "0", "a".repeat(63)].filter((name) => !isSpaceName(name))).toEqual([]);
+  expect(["", "A", "-a", "a b", "a/b", "é", "a_b", "a\n", "a".repeat(64)].filter(isSpaceName)).toEqual([]);
+});
+
+test("a change is written only once the cluster agrees on its level, and damage is told from it", () => {
+  const writer = new ByteWriter();
+  writeSpaceChange(writer, create("a", { voters: [1, 2] }));
+  const bytes = writer.take();
+  const limits = { valueBytesMax: 100 };
+  expect(validateCommands(bytes, { ...limits, level: levelOf.users })).toMatchObject({ ok: false });
+  expect(validateCommands(bytes, { ...limits, level: levelOf.spaces })).toEqual({ ok: true, count: 1 });
+  const cursor = new CommandCursor(bytes);
+  cursor.next();
+  const body = cursor.body();
+  for (let length = 0; length < body.length; length++)
+    expect(() => decodeSpaceChange(body.subarray(0, length))).toThrow(CorruptError);
+  expect(() => decodeSpaceChange(new Uint8Array([...body, 0]))).toThrow(CorruptError);
+  expect(() => decodeSpaceChange(new Uint8Array([9]))).toThrow(CorruptError);
+});
+
+test("keys stay as they are", () => {
+  const store = new Store();
+  apply(store, (writer) => writePut(writer, { key: keyBytes("k"), value: keyBytes("v"), ifRevision: null }));
+  expect([change(store, create("a")).revision, store.keyCount]).toEqual([2, 1]);
+});
