@@ -12,6 +12,6 @@ export {
   type ReadOptions,
   RejectedError,
   type StateMachine,
-} from "./machine/mod.ts";
+} from "./raft_app/mod.ts";
 export { startReplica } from "./server/replica/start_replica.ts";
 export type { AdminOptions, Members, Replica, ReplicaOptions } from "./server/replica/types.ts";

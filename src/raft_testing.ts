@@ -1,3 +1,3 @@
 /** `proa/raft/testing`: runs an application's state machine in the deterministic simulator. */
-export { simulate } from "./sim/machine/simulate.ts";
-export * from "./sim/machine/types.ts";
+export { simulate } from "./sim/raft_app/simulate.ts";
+export * from "./sim/raft_app/types.ts";

@@ -8,7 +8,7 @@ import { payloadVersion, writeDelete, writeDeleteRange, writePut } from "../../s
 import { freePort } from "../helpers/free_port.ts";
 import { openSqlite } from "../helpers/runtime.ts";
 import { inTempDirectory } from "../helpers/temp_directory.ts";
-import { Journal } from "../machine/journal.ts";
+import { Journal } from "../raft_app/journal.ts";
 import { testIdentity } from "../storage/identities.ts";
 import { runSql } from "../storage/sqlite_world.ts";
 import { entryOf, group, threeVoters, Writer } from "../storage/writes.ts";

@@ -3,7 +3,7 @@ import ts from "typescript";
 import { lineOf, walk, type Source, type Violation } from "./project.ts";
 
 /** Deterministic folders: the simulator runs them with a clock and with chance of its own. */
-const pure = /^src\/(raft|store|wire|driver|machine)\//;
+const pure = /^src\/(raft|store|wire|driver|raft_app)\//;
 const product = /^(src|cli)\//;
 const runtimeFiles = /^(src\/runtime\/|cli\/(bun|deno)\.ts$)/;
 

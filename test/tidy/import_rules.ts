@@ -21,7 +21,7 @@ const reaches: Readonly<Record<string, Reach>> = {
   auth: { uses: ["lib", "wire"], types: [], builtins: ["node:crypto", "node:fs"] },
   store: { uses: ["auth", "lib", "wire"], types: ["raft", "driver"], builtins: [] },
   driver: { uses: ["events", "raft", "lib"], types: ["storage", "transport"], builtins: [] },
-  machine: { uses: ["driver", "events", "raft", "lib"], types: [], builtins: [] },
+  raft_app: { uses: ["driver", "events", "raft", "lib"], types: [], builtins: [] },
   groups: { uses: ["driver", "events", "raft", "wire", "store", "lib"], types: ["auth", ...ports], builtins: [] },
   storage: { uses: ["lib"], types: ["raft"], builtins: ["node:fs", "node:path", "node:crypto", "node:worker_threads"] },
   transport: {
@@ -55,7 +55,7 @@ const reaches: Readonly<Record<string, Reach>> = {
   local: { uses: ["client", "storage", "wire", "lib", "tls"], types: ["runtime", "faults"], builtins: null },
   ui: { uses: ["lib", "http"], types: ["rest", "events"], builtins: ["node:util", "node:zlib"] },
   sim: {
-    uses: ["events", "machine", "driver", "groups", "raft", "store", "wire", "storage", "transport", "lib"],
+    uses: ["events", "raft_app", "driver", "groups", "raft", "store", "wire", "storage", "transport", "lib"],
     types: [],
     builtins: [],
   },
@@ -109,8 +109,8 @@ const exceptions: readonly { readonly from: RegExp; readonly to: RegExp; readonl
     to: /^src\/storage\/mod\.ts$/,
     because: "backups have the format that restores read",
   },
-  { from: /^src\/sim\/machine\//, to: /^node:util$/, because: "compares and prints an application's values" },
-  { from: /^src\/raft_testing\.ts$/, to: /^src\/sim\/machine\//, because: "does not load the store's simulator" },
+  { from: /^src\/sim\/raft_app\//, to: /^node:util$/, because: "compares and prints an application's values" },
+  { from: /^src\/raft_testing\.ts$/, to: /^src\/sim\/raft_app\//, because: "does not load the store's simulator" },
   {
     from: /^cli\//,
     to: /^src\/(wire\/limits|store\/groups\/options)\.ts$/,
@@ -123,7 +123,7 @@ const exceptions: readonly { readonly from: RegExp; readonly to: RegExp; readonl
 const packages: readonly { readonly name: string; readonly in: RegExp }[] = [
   { name: "commander", in: /^cli\/parser\/command_line\.ts$/ },
   { name: "@commander-js/extra-typings", in: /^cli\/parser\/command_line\.ts$/ },
-  { name: "@msgpack/msgpack", in: /^src\/(wire\/msgpack|machine\/codec)\.ts$/ },
+  { name: "@msgpack/msgpack", in: /^src\/(wire\/msgpack|raft_app\/codec)\.ts$/ },
   { name: "@peculiar/x509", in: /^src\/net\/tls\/issue\.ts$/ },
   { name: "reflect-metadata", in: /^src\/net\/tls\/issue\.ts$/ },
   { name: "csv-parse", in: /^cli\/import\// },

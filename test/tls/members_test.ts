@@ -20,7 +20,7 @@ import { freePorts } from "../helpers/free_port.ts";
 import { inTempDirectory } from "../helpers/temp_directory.ts";
 import { leftOut } from "../helpers/tools.ts";
 import { until } from "../helpers/until.ts";
-import { Journal } from "../machine/journal.ts";
+import { Journal } from "../raft_app/journal.ts";
 import { asAuthority, forLoopback, issue, type Issued, lacksOpenssl } from "./openssl.ts";
 
 const host = "127.0.0.1";

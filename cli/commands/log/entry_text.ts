@@ -2,7 +2,7 @@
 import { escapeBytes } from "../../output/escape.ts";
 import { jsonBytes } from "../../../src/client/keys/key_text.ts";
 import { durationText } from "../../../src/lib/duration.ts";
-import { commandsOfPayload } from "../../../src/machine/mod.ts";
+import { commandsOfPayload } from "../../../src/raft_app/mod.ts";
 import type { Entry } from "../../../src/raft/mod.ts";
 import {
   CommandCursor,

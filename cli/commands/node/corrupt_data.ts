@@ -3,7 +3,7 @@ import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { CorruptError, ProaError } from "../../../src/lib/errors.ts";
 import { quoteWord } from "../../../src/lib/shell_quote.ts";
-import { commandsOfPayload } from "../../../src/machine/mod.ts";
+import { commandsOfPayload } from "../../../src/raft_app/mod.ts";
 import { openSnapshotFiles, snapshotsDirectory } from "../../../src/storage/mod.ts";
 
 /** DATA_FOREIGN for the directory of an application's replica, otherwise DATA_CORRUPT. */

@@ -5,7 +5,7 @@ import type { Security } from "../../client/security.ts";
 import { ProaError } from "../../lib/errors.ts";
 import { parseJson } from "../../lib/json.ts";
 import { sleep } from "../../lib/sleep.ts";
-import type { MachineNode } from "../../machine/mod.ts";
+import type { MachineNode } from "../../raft_app/mod.ts";
 import { parseTransfer } from "../../protocols/rest/cluster/cluster_routes.ts";
 import { parseChange } from "../../protocols/rest/cluster/members_routes.ts";
 import type { MembershipOutcome, TransferOutcome } from "../../driver/mod.ts";

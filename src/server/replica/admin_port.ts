@@ -1,6 +1,6 @@
 /** The service port of a replica: the part of the HTTP API that does not concern keys. It never serves application data. */
 import { ProaError } from "../../lib/errors.ts";
-import type { MachineNode } from "../../machine/mod.ts";
+import type { MachineNode } from "../../raft_app/mod.ts";
 import { ServerResponse } from "../../net/http/response.ts";
 import type { ServeOptions, ServerRequest } from "../../net/http/types.ts";
 import { timeoutOf } from "../../protocols/rest/request/exchange.ts";

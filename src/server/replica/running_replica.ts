@@ -10,7 +10,7 @@ import {
   type Outcome,
   type ProposeOptions,
   type ReadOptions,
-} from "../../machine/mod.ts";
+} from "../../raft_app/mod.ts";
 import type { ReplicaStatus } from "../../driver/mod.ts";
 import { addressesOf } from "../addresses.ts";
 import type { Admin } from "./admin.ts";

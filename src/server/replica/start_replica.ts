@@ -8,7 +8,7 @@ import { silentLogger } from "../../lib/logger.ts";
 import { seededRandom } from "../../lib/random.ts";
 import { listenAt } from "../../local/listen_address.ts";
 import { formatHostPort } from "../../local/server_list.ts";
-import { checkOptionNames, createMachine, MachineNode, messagePack, type StateMachine } from "../../machine/mod.ts";
+import { checkOptionNames, createMachine, MachineNode, messagePack, type StateMachine } from "../../raft_app/mod.ts";
 import type { Message } from "../../raft/mod.ts";
 import type { Clock } from "../../driver/mod.ts";
 import { currentRuntime } from "../../runtime/current.ts";

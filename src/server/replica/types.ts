@@ -1,5 +1,5 @@
 /** The options and the handle of a replica of `proa/raft`. */
-import type { Codec, Leadership, Outcome, ProposeOptions, ReadOptions, StateMachine } from "../../machine/mod.ts";
+import type { Codec, Leadership, Outcome, ProposeOptions, ReadOptions, StateMachine } from "../../raft_app/mod.ts";
 import type { ReplicaStatus } from "../../driver/mod.ts";
 import type { NodeOptions } from "../node_options.ts";
 

@@ -1,6 +1,6 @@
 /** Runs an application's state machine on a simulated cluster with faults, one seed after another. */
 import { ProaError } from "../../lib/errors.ts";
-import { checkOptionNames, type StateMachine } from "../../machine/mod.ts";
+import { checkOptionNames, type StateMachine } from "../../raft_app/mod.ts";
 import { type Fault, meanGapMs } from "../faults/fault.ts";
 import { networkFaults } from "../faults/network_faults.ts";
 import { runFaults } from "../faults/start_faults.ts";

@@ -1,9 +1,9 @@
 /** The stored formats of `proa/raft`: the default codec, log entries and snapshots. */
 import { expect, test } from "bun:test";
 import { Buffer } from "node:buffer";
-import { encodeBatch } from "../../src/machine/batch.ts";
-import { MachineAdapter } from "../../src/machine/machine_adapter.ts";
-import { Sessions } from "../../src/machine/sessions.ts";
+import { encodeBatch } from "../../src/raft_app/batch.ts";
+import { MachineAdapter } from "../../src/raft_app/machine_adapter.ts";
+import { Sessions } from "../../src/raft_app/sessions.ts";
 import { messagePack } from "../../src/raft_library.ts";
 import { Journal } from "./journal.ts";
 

@@ -1,6 +1,6 @@
 /** Replicas of an application's state machine on the simulator's network, disks and clocks. */
 import type { Random } from "../../lib/random.ts";
-import { MachineNode, type StateMachine } from "../../machine/mod.ts";
+import { MachineNode, type StateMachine } from "../../raft_app/mod.ts";
 import { newMembership, type NodeId } from "../../raft/mod.ts";
 import { defaultReplicaLimits, type ReplicaLimits } from "../../driver/mod.ts";
 import { clusterIdBytes } from "../../wire/mod.ts";

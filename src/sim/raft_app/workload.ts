@@ -1,6 +1,6 @@
 /** Clients that propose and read on random replicas, and check each outcome against the committed commands. */
 import { isDeepStrictEqual } from "node:util";
-import type { MachineNode, Outcome } from "../../machine/mod.ts";
+import type { MachineNode, Outcome } from "../../raft_app/mod.ts";
 import { happens, waitMs } from "../run/random_draws.ts";
 import { show } from "./checker.ts";
 import type { SimulateOptions, SimulationRandom } from "./types.ts";

@@ -1,5 +1,5 @@
 /** The public types of `proa/raft/testing`. */
-import type { Codec, StateMachine } from "../../machine/mod.ts";
+import type { Codec, StateMachine } from "../../raft_app/mod.ts";
 
 /** Seeded random numbers for generating commands and queries. */
 export interface SimulationRandom {

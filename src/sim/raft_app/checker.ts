@@ -11,7 +11,7 @@ import {
   messagePack,
   RejectedError,
   type StateMachine,
-} from "../../machine/mod.ts";
+} from "../../raft_app/mod.ts";
 import { type FailureKind, type SimulateOptions, SimulationError, type SimulationRandom } from "./types.ts";
 
 /** What is visible of an instance after a command. All values are copies. */
