@@ -6,8 +6,8 @@ import process from "node:process";
 import { Client } from "./client/client.ts";
 import type { ConnectOptions } from "./client/calls.ts";
 import { type EnvironmentOptions, optionsFromEnvironment } from "./client/environment.ts";
-import { demoServices } from "./local/demo_services.ts";
-import { demoDirectory, demoTlsPaths } from "./local/paths.ts";
+import { demoServices } from "./demo/demo_services.ts";
+import { demoDirectory, demoTlsPaths } from "./demo/paths.ts";
 import { systemClock } from "./runtime/system_clock.ts";
 
 export type {

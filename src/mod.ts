@@ -4,7 +4,7 @@
  * docs/internals/architecture.md for the source layout.
  */
 import { silentLogger } from "./lib/logger.ts";
-import { formatHostPort } from "./local/server_list.ts";
+import { formatHostPort } from "./api/server_list.ts";
 import { currentRuntime } from "./runtime/current.ts";
 import type { NodeOptions } from "./server/node_options.ts";
 

@@ -40,7 +40,7 @@ const tidy: Readonly<Record<string, string>> = {
   "src/raft/raft.ts": '/** The core. */\nimport { assert } from "../lib/assert.ts";\nexport const raft = assert;\n',
   "src/store/groups/mod.ts": 'export * from "./node.ts";\n',
   "src/store/groups/node.ts":
-    '/** The driver. */\nimport { raft } from "../raft/mod.ts";\nimport type { Storage } from "../storage/storage.ts";\n' +
+    '/** The driver. */\nimport { raft } from "../../raft/mod.ts";\nimport type { Storage } from "../../storage/storage.ts";\n' +
     "export const node = (storage: Storage) => [raft, storage];\n",
   "src/storage/storage.ts": "/** The port. */\nexport type Storage = number;\n",
   "src/service/server.ts":
@@ -65,25 +65,25 @@ test("the sample project is tidy", () => {
 });
 
 const forbiddenLines: readonly (readonly [name: string, path: string, line: string, complaint: string])[] = [
-  ["raft uses node", "src/raft/raft.ts", 'import { node } from "../node/mod.ts";', "may not use src/store/groups"],
+  ["raft uses node", "src/raft/raft.ts", 'import { node } from "../store/groups/mod.ts";', "may not use src/groups"],
   ["lib uses raft", "src/lib/assert.ts", 'import type { raft } from "../raft/mod.ts";', "may not name src/raft"],
   [
     "node uses the code of a port",
     "src/store/groups/node.ts",
-    'import { x } from "../storage/storage.ts";',
+    'import { x } from "../../storage/storage.ts";',
     "may not use",
   ],
   [
     "a re-export crosses folders",
     "src/raft/raft.ts",
-    'export * from "../node/mod.ts";',
-    "may not use src/store/groups",
+    'export * from "../store/groups/mod.ts";',
+    "may not use src/groups",
   ],
   [
     "a lazy import crosses folders",
     "src/raft/raft.ts",
-    'const x = import("../node/mod.ts");',
-    "may not use src/store/groups",
+    'const x = import("../store/groups/mod.ts");',
+    "may not use src/groups",
   ],
   ["a type is imported in place", "src/lib/assert.ts", 'type X = import("../raft/mod.ts").raft;', "may not name"],
   ["a computed import", "src/raft/raft.ts", "const x = import(name);", "not a package"],
@@ -200,8 +200,8 @@ describe("a rule is broken when", () => {
     expect(violations({ ...nested, "src/raft/raft.ts": raft("tail.ts") })).toContain(
       'src/raft/raft.ts:2: across folders, import src/raft/log/mod.ts: "./log/tail.ts"',
     );
-    expect(violations({ ...nested, "src/raft/log/tail.ts": tail("node/mod.ts") })[0]).toContain(
-      "may not use src/store/groups",
+    expect(violations({ ...nested, "src/raft/log/tail.ts": tail("store/groups/mod.ts") })[0]).toContain(
+      "may not use src/groups",
     );
     const node = `${tidy["src/store/groups/node.ts"]}export * from "../raft/log/mod.ts";\n`;
     expect(violations({ ...nested, "src/store/groups/node.ts": node })[0]).toContain(

@@ -2,9 +2,9 @@
 import type { NodeReport, PeerReport } from "../../src/client/node_status.ts";
 import { keyOf } from "../../src/client/node_status.ts";
 import { type Alarm, stopsNode } from "../../src/lib/alarms.ts";
-import { assess, replicating, unavailableText, type Verdict } from "../../src/lib/cluster_health.ts";
+import { assess, replicating, unavailableText, type Verdict } from "../../src/api/cluster_health.ts";
 
-export { leaderOf } from "../../src/lib/cluster_health.ts";
+export { leaderOf } from "../../src/api/cluster_health.ts";
 
 /** The responses of all queried nodes. */
 export interface Survey {

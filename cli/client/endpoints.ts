@@ -2,7 +2,7 @@
 import { defaultEndpoints } from "../../src/client/endpoints.ts";
 import { ProaError } from "../../src/lib/errors.ts";
 import { quoteLine } from "../../src/lib/shell_quote.ts";
-import { demoServices } from "../../src/local/demo_services.ts";
+import { demoServices } from "../../src/demo/demo_services.ts";
 import type { Context, Environment } from "../context.ts";
 
 /** The endpoints of this command, at least one. */

@@ -4,7 +4,7 @@ import { exchange } from "../../src/client/http/exchange.ts";
 import { isRecord, parseJson } from "../../src/lib/json.ts";
 import { ProaError } from "../../src/lib/errors.ts";
 import { ownTime } from "../../src/lib/own_time.ts";
-import { servicePortOffset } from "../../src/local/server_list.ts";
+import { servicePortOffset } from "../../src/api/server_list.ts";
 
 /**
  * The timeout for probing the service port, as measured by `ownTime`, and its upper bound in real time. Milliseconds.

@@ -4,7 +4,7 @@
 import { demoServices, namedEndpoints } from "./endpoints.ts";
 import type { Context } from "../context.ts";
 import { isNamedSecure } from "../../src/client/endpoints.ts";
-import { demoDirectory, demoTlsPaths } from "../../src/local/paths.ts";
+import { demoDirectory, demoTlsPaths } from "../../src/demo/paths.ts";
 import type { TlsPaths } from "../../src/net/tls/credentials.ts";
 
 const noFiles: TlsPaths = { ca: null, cert: null, key: null };

@@ -1,7 +1,7 @@
 /** The members of a new cluster, from flags and files: the server list, and which of its nodes are observers. */
 import type { NodeValues } from "./node_settings.ts";
 import { ProaError } from "../../src/lib/errors.ts";
-import type { ServerAddress } from "../../src/local/server_list.ts";
+import type { ServerAddress } from "../../src/api/server_list.ts";
 
 /** Throws USAGE if the settings are inconsistent. */
 export function placesOf({ servers = [], members, observers = [] }: NodeValues): {

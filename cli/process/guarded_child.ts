@@ -8,7 +8,7 @@ import type { ChildProcess } from "node:child_process";
 import { Writable } from "node:stream";
 import { guardScript } from "./guard_script.ts";
 import { exitStatusOf, startedPid } from "./process_group.ts";
-import { signalProcess } from "../../src/local/processes.ts";
+import { signalProcess } from "../../src/host/processes.ts";
 import { assert } from "../../src/lib/assert.ts";
 
 export interface GuardedProgram {

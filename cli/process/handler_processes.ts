@@ -6,7 +6,7 @@ import { spawn } from "node:child_process";
 import type { ChildProcess } from "node:child_process";
 import { Writable } from "node:stream";
 import { exitStatusOf, startedPid } from "./process_group.ts";
-import { signalProcess } from "../../src/local/processes.ts";
+import { signalProcess } from "../../src/host/processes.ts";
 
 export interface HandlerStart {
   readonly command: string;

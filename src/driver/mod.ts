@@ -4,7 +4,7 @@
  *
  * | topic | file |
  * |---|---|
- * | the state machine interface | `machine.ts` |
+ * | the state machine interface | `state_machine.ts` |
  * | dependencies and settings | `ports.ts`, `clock.ts`, `config.ts`, `limits.ts` |
  * | the event loop, with one disk write for all groups | `turns.ts`, `hosted_group.ts` |
  * | one group and its requests | `group.ts`, `requests.ts`, `outcomes.ts`, `refusals.ts` |

@@ -1,7 +1,7 @@
 /** Derives the addresses of a node and its peers from its settings and the membership. */
 import { assert } from "../lib/assert.ts";
 import { ProaError } from "../lib/errors.ts";
-import { formatHostPort, parseServers, type ServerAddress } from "../local/server_list.ts";
+import { formatHostPort, parseServers, type ServerAddress } from "../api/server_list.ts";
 import type { Node } from "../store/groups/mod.ts";
 import type { Server } from "../raft/mod.ts";
 import type { NodeSettings } from "./settings.ts";

@@ -4,7 +4,7 @@ import type { Disposals } from "../lib/disposals.ts";
 import { ProaError } from "../lib/errors.ts";
 import type { Logger } from "../lib/logger.ts";
 import { errorCode } from "../lib/system_errors.ts";
-import { formatHostPort, type HostPort, type ServerAddress } from "../local/server_list.ts";
+import { formatHostPort, type HostPort, type ServerAddress } from "../api/server_list.ts";
 import { spareDescriptors } from "../net/http/descriptors.ts";
 import { containInternalErrors } from "../net/http/failure_boundary.ts";
 import type { Node } from "../store/groups/mod.ts";

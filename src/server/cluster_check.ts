@@ -7,7 +7,7 @@ import type { Security } from "../client/security.ts";
 import type { Logger } from "../lib/logger.ts";
 import type { Server } from "../raft/mod.ts";
 import { systemClock } from "../runtime/system_clock.ts";
-import { clusterView, type ClusterView } from "../local/node_view.ts";
+import { clusterView, type ClusterView } from "../demo/node_view.ts";
 
 /** The delay before the first poll. It doubles after each attempt, up to the maximum. Milliseconds. */
 const firstWaitMs = 1000;

@@ -9,8 +9,8 @@ import { FaultyTransport } from "../faults/faulty_transport.ts";
 import { LinkFaults } from "../faults/link_faults.ts";
 import type { Logger } from "../lib/logger.ts";
 import { seededRandom } from "../lib/random.ts";
-import { DemoDesk } from "../local/demo_orders.ts";
-import { faultJson, readFaults, secretIn } from "../local/fault_files.ts";
+import { DemoDesk } from "../demo/demo_orders.ts";
+import { faultJson, readFaults, secretIn } from "../demo/fault_files.ts";
 import { systemClock } from "../runtime/system_clock.ts";
 import type { Transport } from "../transport/mod.ts";
 

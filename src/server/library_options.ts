@@ -1,8 +1,8 @@
 /** Turns the options of an embedded node into its settings. */
 import { resolve } from "node:path";
 import { ProaError } from "../lib/errors.ts";
-import { type ListenAddress, parseListenAddress } from "../local/listen_address.ts";
-import { parseServers } from "../local/server_list.ts";
+import { type ListenAddress, parseListenAddress } from "../api/listen_address.ts";
+import { parseServers } from "../api/server_list.ts";
 import type { NodeTlsSettings } from "../net/tls/node_tls.ts";
 import { defaultLimits } from "../store/groups/mod.ts";
 import { memoryLimit } from "../runtime/memory_limit.ts";

@@ -1,7 +1,7 @@
 /** Connects a node's health monitor to the real disk, memory and clock. */
 import { randomInt } from "node:crypto";
 import process from "node:process";
-import { type GuardedTransport, HealthMonitor } from "../health/mod.ts";
+import { type GuardedTransport, HealthMonitor } from "./health/mod.ts";
 import type { Logger } from "../lib/logger.ts";
 import type { Node } from "../store/groups/mod.ts";
 import { systemClock } from "../runtime/system_clock.ts";

@@ -2,7 +2,7 @@
 import { createHash, randomBytes } from "node:crypto";
 import { Store } from "../store/mod.ts";
 import { seededRandom } from "../lib/random.ts";
-import { formatHostPort, type HostPort } from "../local/server_list.ts";
+import { formatHostPort, type HostPort } from "../api/server_list.ts";
 import type { PeerTls } from "../net/tls/peer_tls.ts";
 import { Node, type NodeConfig, type NodePorts } from "../store/groups/mod.ts";
 import { type Message, newMembership, noMembership } from "../raft/mod.ts";

@@ -4,7 +4,7 @@
  * the leader can update it. While a node has no address of a leader, it therefore asks the nodes that it does know.
  */
 import { ProaError } from "../lib/errors.ts";
-import { clusterViewIn } from "../local/node_view.ts";
+import { clusterViewIn } from "../demo/node_view.ts";
 import type { NodeId, RaftState, Server } from "../raft/mod.ts";
 import { systemClock } from "../runtime/system_clock.ts";
 import type { PeerHttp } from "../service/routing/peer_http.ts";

@@ -1,8 +1,8 @@
 /** The settings and the environment that a node is started with. */
 import type { EtcdListener, EtcdOptions } from "../protocols/etcd/mod.ts";
 import type { Logger } from "../lib/logger.ts";
-import type { ListenAddress } from "../local/listen_address.ts";
-import type { HostPort, ServerAddress } from "../local/server_list.ts";
+import type { ListenAddress } from "../api/listen_address.ts";
+import type { HostPort, ServerAddress } from "../api/server_list.ts";
 import type { NodeTlsSettings } from "../net/tls/node_tls.ts";
 import type { Node, NodeLimits, NodeService } from "../store/groups/mod.ts";
 import type { Server } from "../raft/mod.ts";

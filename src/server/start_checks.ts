@@ -1,7 +1,7 @@
 /** Rejects start-up settings that contradict the data directory, and warns about unsafe settings. */
 import { ProaError } from "../lib/errors.ts";
 import type { Logger } from "../lib/logger.ts";
-import { formatHostPort, type HostPort } from "../local/server_list.ts";
+import { formatHostPort, type HostPort } from "../api/server_list.ts";
 import type { Node } from "../store/groups/mod.ts";
 import { membersOf } from "../raft/mod.ts";
 import { hasIdentity } from "../storage/mod.ts";

@@ -2,7 +2,7 @@
 import { describe, expect, test } from "bun:test";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { withCluster } from "../api/service_cluster.ts";
+import { withCluster } from "../service/service_cluster.ts";
 import { inTempDirectory } from "../helpers/temp_directory.ts";
 import { jsonObject, proa } from "./proa.ts";
 import type { Finished } from "../helpers/run.ts";

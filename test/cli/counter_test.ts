@@ -2,7 +2,7 @@
 import { expect, test } from "bun:test";
 import { connect } from "../../src/mod.ts";
 import type { Client } from "../../src/mod.ts";
-import { withCluster } from "../api/service_cluster.ts";
+import { withCluster } from "../service/service_cluster.ts";
 import type { Finished } from "../helpers/run.ts";
 import { jsonObject, proa } from "./proa.ts";
 

@@ -3,7 +3,7 @@ import { expect, test } from "bun:test";
 import { mkdirSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { demoServices } from "../../cli/client/endpoints.ts";
-import { demoDirectory, demoEndpointsFile } from "../../src/local/paths.ts";
+import { demoDirectory, demoEndpointsFile } from "../../src/demo/paths.ts";
 import { desertedEndpoint } from "../client/foreign_server.ts";
 import { inTempDirectory } from "../helpers/temp_directory.ts";
 import { proa } from "./proa.ts";

@@ -7,7 +7,7 @@ import { initialClusterOf } from "../../cli/commands/etcd/initial_cluster.ts";
 import { readFlags } from "../../cli/commands/etcd/sources.ts";
 import { retentionOf, tuningOf } from "../../cli/commands/etcd/tuning.ts";
 import { listenersOf } from "../../cli/commands/etcd/urls.ts";
-import { formatServers } from "../../src/local/server_list.ts";
+import { formatServers } from "../../src/api/server_list.ts";
 import { run } from "../helpers/run.ts";
 import { inTempDirectory } from "../helpers/temp_directory.ts";
 import { leftOut, missing } from "../helpers/tools.ts";

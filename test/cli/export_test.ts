@@ -3,7 +3,7 @@ import { expect, test } from "bun:test";
 import { createHash } from "node:crypto";
 import { connect } from "../../src/mod.ts";
 import type { Client } from "../../src/mod.ts";
-import { withCluster } from "../api/service_cluster.ts";
+import { withCluster } from "../service/service_cluster.ts";
 import { jsonObject, proa } from "./proa.ts";
 import type { Finished } from "../helpers/run.ts";
 

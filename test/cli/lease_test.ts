@@ -2,7 +2,7 @@
 import { expect, test } from "bun:test";
 import { once } from "node:events";
 import { type AddressInfo, createServer } from "node:net";
-import { withCluster } from "../api/service_cluster.ts";
+import { withCluster } from "../service/service_cluster.ts";
 import type { Finished } from "../helpers/run.ts";
 import { jsonError, jsonObject, proa } from "./proa.ts";
 

@@ -2,7 +2,7 @@
 import { expect, test } from "bun:test";
 import { cleanEnvironment, jsonError, proaCommand } from "./proa.ts";
 import { desertedEndpoint } from "../client/foreign_server.ts";
-import { withCluster } from "../api/service_cluster.ts";
+import { withCluster } from "../service/service_cluster.ts";
 import { run } from "../helpers/run.ts";
 import type { Finished } from "../helpers/run.ts";
 import { inTempDirectory } from "../helpers/temp_directory.ts";

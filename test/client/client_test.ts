@@ -7,10 +7,10 @@ import { ByteReader } from "../../src/lib/byte_reader.ts";
 import { ByteWriter } from "../../src/lib/byte_writer.ts";
 import { CommandCursor, decodeOnce, writeResponseHeader, writeResult } from "../../src/wire/mod.ts";
 import { freePort } from "../helpers/free_port.ts";
-import { until, withCluster } from "../api/service_cluster.ts";
-import type { ClusterNode, ServiceCluster } from "../api/service_cluster.ts";
-import { StubServer } from "../api/stub_server.ts";
-import type { Behaviour } from "../api/stub_server.ts";
+import { until, withCluster } from "../service/service_cluster.ts";
+import type { ClusterNode, ServiceCluster } from "../service/service_cluster.ts";
+import { StubServer } from "../service/stub_server.ts";
+import type { Behaviour } from "../service/stub_server.ts";
 import type { ServerWebSocket } from "../../src/net/http/types.ts";
 import type { RpcRequest } from "../../src/wire/mod.ts";
 

@@ -3,8 +3,8 @@ import { expect, test } from "bun:test";
 import { assert } from "../../src/lib/assert.ts";
 import { seededRandom } from "../../src/lib/random.ts";
 import { connect } from "../../src/mod.ts";
-import { withCluster } from "../api/service_cluster.ts";
-import type { ServiceCluster } from "../api/service_cluster.ts";
+import { withCluster } from "../service/service_cluster.ts";
+import type { ServiceCluster } from "../service/service_cluster.ts";
 import { CounterLoad } from "../helpers/counter_load.ts";
 import { CuttingProxy } from "../helpers/cutting_proxy.ts";
 

@@ -3,8 +3,8 @@ import { expect, test } from "bun:test";
 import { assert } from "../../src/lib/assert.ts";
 import { connect, NotAppliedError, ProaError } from "../../src/mod.ts";
 import type { Client, GrantedLease } from "../../src/mod.ts";
-import { withCluster } from "../api/service_cluster.ts";
-import type { ServiceCluster } from "../api/service_cluster.ts";
+import { withCluster } from "../service/service_cluster.ts";
+import type { ServiceCluster } from "../service/service_cluster.ts";
 
 function withClient(size: number, use: (client: Client, cluster: ServiceCluster) => Promise<void>): Promise<void> {
   return withCluster(size, async (cluster) => {

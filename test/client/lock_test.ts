@@ -5,8 +5,8 @@ import { ProaError } from "../../src/lib/errors.ts";
 import { seededRandom } from "../../src/lib/random.ts";
 import { connect } from "../../src/mod.ts";
 import type { Client, Lock } from "../../src/mod.ts";
-import { withCluster } from "../api/service_cluster.ts";
-import type { ServiceCluster } from "../api/service_cluster.ts";
+import { withCluster } from "../service/service_cluster.ts";
+import type { ServiceCluster } from "../service/service_cluster.ts";
 import { CuttingProxy } from "../helpers/cutting_proxy.ts";
 
 const ttlMs = 60_000;

@@ -8,9 +8,9 @@ import type { ResultStatus, RpcRequest } from "../../src/wire/mod.ts";
 import type { ServerWebSocket } from "../../src/net/http/types.ts";
 import { connect, UnknownOutcomeError } from "../../src/mod.ts";
 import type { Client } from "../../src/mod.ts";
-import { answerWith, StubServer } from "../api/stub_server.ts";
-import type { Behaviour } from "../api/stub_server.ts";
-import { until } from "../api/service_cluster.ts";
+import { answerWith, StubServer } from "../service/stub_server.ts";
+import type { Behaviour } from "../service/stub_server.ts";
+import { until } from "../service/service_cluster.ts";
 
 /** One request with an id, as it arrived. */
 interface Asked {

@@ -11,12 +11,12 @@ import { ClientFiles } from "../../src/net/tls/client_files.ts";
 import { certificateOf } from "../../src/net/tls/explain.ts";
 import type { NodeTlsSettings } from "../../src/net/tls/node_tls.ts";
 import { secureNode } from "../../src/server/secure_node.ts";
-import { ServiceCluster } from "../api/service_cluster.ts";
+import { ServiceCluster } from "../service/service_cluster.ts";
 import { run } from "../helpers/run.ts";
 import { runFile } from "../helpers/runtime.ts";
 import { inTempDirectory } from "../helpers/temp_directory.ts";
 import { leftOut } from "../helpers/tools.ts";
-import { asAuthority, forLoopback, issue, type Issued, lacksOpenssl, withChain } from "../tls/openssl.ts";
+import { asAuthority, forLoopback, issue, type Issued, lacksOpenssl, withChain } from "../net/tls/openssl.ts";
 
 /** A root with two intermediate CAs. `own` is signed by `mid`, and `stranger` by the other CA. */
 type Company = Readonly<Record<"root" | "mid" | "own" | "stranger", Issued>> & { readonly directory: string };

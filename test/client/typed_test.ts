@@ -2,8 +2,8 @@
 import { expect, test } from "bun:test";
 import { z } from "zod";
 import { connectFromEnv, type Client } from "../../src/mod.ts";
-import { withCluster } from "../api/service_cluster.ts";
-import { enableUsers, passwords } from "../api/users.ts";
+import { withCluster } from "../service/service_cluster.ts";
+import { enableUsers, passwords } from "../service/users.ts";
 
 /** Two clients, connected by the CLI's variables, of a cluster with users. */
 function withClients(user: "root" | "writer", use: (client: Client, other: Client) => Promise<void>): Promise<void> {

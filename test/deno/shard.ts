@@ -5,7 +5,7 @@
 import { readdirSync } from "node:fs";
 
 const directories =
-  "lib raft store wire storage transport faults runtime local raft_app sim client api http http2 etcd tls";
+  "lib raft store wire storage transport faults runtime demo host raft_app sim client api service protocols net";
 const shards = 3;
 
 export async function importShard(shard: number): Promise<void> {

@@ -1,8 +1,8 @@
 /** The executable under the name etcd, used by etcdctl and curl. */
 import { expect, test } from "bun:test";
 import { mkdirSync, readdirSync, rmSync, writeFileSync } from "node:fs";
-import { EtcdClient } from "../etcd/etcd_cluster.ts";
-import { opPut, put, txn } from "../etcd/kv_calls.ts";
+import { EtcdClient } from "../protocols/etcd/etcd_cluster.ts";
+import { opPut, put, txn } from "../protocols/etcd/kv_calls.ts";
 import { proa, proaAsEtcd, type Site, withSite } from "../helpers/etcd_site.ts";
 import { freePort } from "../helpers/free_port.ts";
 import { leftOut, missing } from "../helpers/tools.ts";

@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { randomUUID } from "node:crypto";
 import { type Direction, type Trouble, withTrouble } from "../../src/faults/link_faults.ts";
-import { readFaults, secretIn, writeFaults } from "../../src/local/fault_files.ts";
+import { readFaults, secretIn, writeFaults } from "../../src/demo/fault_files.ts";
 import { type RealCluster, withCluster } from "./cluster.ts";
 
 export class Links {

@@ -3,7 +3,7 @@ import { expect, test } from "bun:test";
 import { proaBinary } from "../helpers/binary.ts";
 import { leftOut, missing } from "../helpers/tools.ts";
 import { until } from "../helpers/until.ts";
-import { handshake, RawClient } from "../http/wire_bytes.ts";
+import { handshake, RawClient } from "../net/http/wire_bytes.ts";
 import { RealCluster, withLogs } from "./cluster.ts";
 
 const reason = missing(["prlimit"]);

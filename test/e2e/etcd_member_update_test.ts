@@ -2,7 +2,7 @@
 import { join } from "node:path";
 import { expect, test } from "bun:test";
 import { type NodeHandle, startNode } from "../../src/mod.ts";
-import { post } from "../etcd/more_calls.ts";
+import { post } from "../protocols/etcd/more_calls.ts";
 import { freePorts } from "../helpers/free_port.ts";
 import { inTempDirectory } from "../helpers/temp_directory.ts";
 import { until } from "../helpers/until.ts";

@@ -4,7 +4,7 @@ import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { dirname } from "node:path";
 import { connect, type Client } from "../../src/mod.ts";
-import { withCluster } from "../api/service_cluster.ts";
+import { withCluster } from "../service/service_cluster.ts";
 import { proaBinary } from "../helpers/binary.ts";
 import { run } from "../helpers/run.ts";
 import { inTempDirectory } from "../helpers/temp_directory.ts";

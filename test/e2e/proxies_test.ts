@@ -1,8 +1,8 @@
 /** Clients that reach a node through nginx, or over a slow link. */
 import { expect, test } from "bun:test";
 import { connect, createServer, type Socket } from "node:net";
-import { withCluster } from "../api/service_cluster.ts";
-import { enableUsers } from "../api/users.ts";
+import { withCluster } from "../service/service_cluster.ts";
+import { enableUsers } from "../service/users.ts";
 import { proa } from "../cli/proa.ts";
 import { freePort } from "../helpers/free_port.ts";
 import { leftOut, missing } from "../helpers/tools.ts";

@@ -1,7 +1,7 @@
 /** Everyday work in the dashboard, in a real browser: behind a proxy, as a limited user, and after the node is lost. */
 import { expect, test } from "bun:test";
 import { type Client, connect } from "../../src/mod.ts";
-import { send } from "../api/users.ts";
+import { send } from "../service/users.ts";
 import { proaBinary } from "../helpers/binary.ts";
 import { freePort } from "../helpers/free_port.ts";
 import { leftOut, missing } from "../helpers/tools.ts";

@@ -1,6 +1,6 @@
 /** Ways to damage valid input. */
 import type { Random } from "../../src/lib/random.ts";
-import { concat, type Part } from "../http/wire_bytes.ts";
+import { concat, type Part } from "../net/http/wire_bytes.ts";
 
 const edgeBytes = [0, 1, 10, 13, 32, 34, 37, 92, 0x7f, 0x80, 0xff];
 const edgeNumbers = [-(2n ** 63n), -1n, 0n, 2n ** 32n, 2n ** 53n, 2n ** 63n - 1n, 2n ** 64n].map(String);

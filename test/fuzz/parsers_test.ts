@@ -13,8 +13,8 @@ import { type RealCluster, withCluster } from "../e2e/cluster.ts";
 import { proaBinary } from "../helpers/binary.ts";
 import { freePort } from "../helpers/free_port.ts";
 import { inTempDirectory } from "../helpers/temp_directory.ts";
-import { concat, RawClient } from "../http/wire_bytes.ts";
-import { localNode, TestAuthority } from "../tls/certificates.ts";
+import { concat, RawClient } from "../net/http/wire_bytes.ts";
+import { localNode, TestAuthority } from "../net/tls/certificates.ts";
 import { edgeFields, mutated, truncations } from "./mutations.ts";
 import { limits, type Sample, samples } from "./samples.ts";
 

@@ -14,7 +14,7 @@ import {
   postHeaders,
   protobuf,
   webSocketFrame,
-} from "../http/wire_bytes.ts";
+} from "../net/http/wire_bytes.ts";
 
 export type PortName = "service" | "etcd";
 

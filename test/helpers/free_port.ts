@@ -1,5 +1,5 @@
 /** Ports of this machine that nobody listens on at the moment. */
-import { freePorts as freePortsOf } from "../../src/local/ports.ts";
+import { freePorts as freePortsOf } from "../../src/demo/ports.ts";
 
 export function freePorts(count: number): Promise<readonly number[]> {
   return freePortsOf("127.0.0.1", count);

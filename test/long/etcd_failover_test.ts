@@ -9,7 +9,7 @@ import {
   LockResponse,
 } from "../../src/protocols/etcd/proto/cluster_messages.ts";
 import { PutRequest, PutResponse, WatchRequest, WatchResponse } from "../../src/protocols/etcd/proto/kv_messages.ts";
-import { bytes, EtcdClient, text } from "../etcd/etcd_cluster.ts";
+import { bytes, EtcdClient, text } from "../protocols/etcd/etcd_cluster.ts";
 import { proaBinary } from "../helpers/binary.ts";
 import { freePorts } from "../helpers/free_port.ts";
 import { until } from "../helpers/until.ts";

@@ -3,7 +3,7 @@ import { expect, test } from "bun:test";
 import { spawn } from "node:child_process";
 import { readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
-import { processRuns } from "../../src/local/processes.ts";
+import { processRuns } from "../../src/host/processes.ts";
 import { connect } from "../../src/mod.ts";
 import { proaBinary } from "../helpers/binary.ts";
 import { until } from "../helpers/until.ts";

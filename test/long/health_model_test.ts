@@ -8,7 +8,7 @@ import { clusterView } from "../../cli/client/cluster_view.ts";
 import { surveyAll } from "../../cli/client/survey.ts";
 import { HttpClient } from "../../src/client/http/client.ts";
 import { seededRandom } from "../../src/lib/random.ts";
-import { secretIn, writeFaults } from "../../src/local/fault_files.ts";
+import { secretIn, writeFaults } from "../../src/demo/fault_files.ts";
 import { faultsPath } from "../../src/protocols/rest/cluster/fault_routes.ts";
 import { RealCluster, withLogs } from "../e2e/cluster.ts";
 import { proaBinary } from "../helpers/binary.ts";

@@ -4,13 +4,13 @@ import process from "node:process";
 import { expect, test } from "bun:test";
 import { LeaseGrantRequest, LeaseGrantResponse } from "../../src/protocols/etcd/proto/cluster_messages.ts";
 import { jsonOfMessage } from "../../src/protocols/etcd/proto/json.ts";
-import { EtcdClient, withEtcd } from "../etcd/etcd_cluster.ts";
-import { type RandomCall, RandomRequests } from "../etcd/random_requests.ts";
+import { EtcdClient, withEtcd } from "../protocols/etcd/etcd_cluster.ts";
+import { type RandomCall, RandomRequests } from "../protocols/etcd/random_requests.ts";
 import { freePorts } from "../helpers/free_port.ts";
 import { run } from "../helpers/run.ts";
 import { inTempDirectory } from "../helpers/temp_directory.ts";
 import { until } from "../helpers/until.ts";
-import { randomWatches } from "../etcd/random_watches.ts";
+import { randomWatches } from "../protocols/etcd/random_watches.ts";
 
 const hasEtcd = spawnSync("etcd", ["--version"]).status === 0;
 /**
@@ -67,7 +67,7 @@ test.skipIf(!hasEtcd)(
   () =>
     withRealEtcd(1, async (port) => {
       const env = { ...process.env, REAL_ETCD_PORT: String(port) };
-      const paths = files.map((name) => `test/etcd/${name}_test.ts`);
+      const paths = files.map((name) => `test/protocols/etcd/${name}_test.ts`);
       const { status, stderr } = await run(process.execPath, ["test", "--timeout", "30000", ...paths], { env });
       expect(stderr).toContain(" 0 fail");
       expect(status).toBe(0);

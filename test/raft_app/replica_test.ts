@@ -7,7 +7,7 @@ import { type Leadership, type Replica, type ReplicaOptions, startReplica } from
 import { freePort } from "../helpers/free_port.ts";
 import { inTempDirectory } from "../helpers/temp_directory.ts";
 import { until } from "../helpers/until.ts";
-import { localNode, TestAuthority } from "../tls/certificates.ts";
+import { localNode, TestAuthority } from "../net/tls/certificates.ts";
 import { Journal } from "./journal.ts";
 
 type Start = (id: number, options?: Partial<ReplicaOptions>) => Promise<Replica>;

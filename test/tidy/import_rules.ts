@@ -29,15 +29,16 @@ const reaches: Readonly<Record<string, Reach>> = {
     types: ["raft", "runtime", "tls"],
     builtins: ["node:net", "node:dns", "node:crypto", "node:fs"],
   },
-  health: { uses: ["lib", "raft", "wire"], types: ["groups", ...ports], builtins: [] },
+  api: { uses: ["client", "lib"], types: [], builtins: [] },
+  host: { uses: ["storage", "lib"], types: ["runtime"], builtins: null },
   faults: { uses: ["lib"], types: ["raft", "transport", "client", "wire"], builtins: [] },
   service: {
-    uses: ["tls", "auth", "events", "http", "groups", "wire", "lib", "client"],
+    uses: ["api", "tls", "auth", "events", "http", "groups", "wire", "lib", "client"],
     types: ["raft", "runtime"],
     builtins: null,
   },
   rest: {
-    uses: ["service", "auth", "events", "http", "groups", "wire", "lib", "client"],
+    uses: ["api", "service", "auth", "events", "http", "groups", "wire", "lib", "client"],
     types: ["raft", "runtime"],
     builtins: null,
   },
@@ -47,13 +48,17 @@ const reaches: Readonly<Record<string, Reach>> = {
   runtime: { uses: ["http", "lib"], types: ["groups", "tls"], builtins: null },
   http2: { uses: ["http", "lib"], types: [], builtins: ["node:net", "node:tls"] },
   etcd: {
-    uses: ["http2", "http", "service", "wire", "lib"],
+    uses: ["api", "http2", "http", "service", "wire", "lib"],
     types: ["groups", "raft", "runtime"],
     builtins: ["node:crypto"],
   },
   tls: { uses: ["http", "lib"], types: [], builtins: null },
-  local: { uses: ["client", "storage", "wire", "lib", "tls"], types: ["runtime", "faults"], builtins: null },
-  ui: { uses: ["lib", "http"], types: ["rest", "events"], builtins: ["node:util", "node:zlib"] },
+  demo: {
+    uses: ["api", "host", "client", "storage", "wire", "lib", "tls"],
+    types: ["runtime", "faults"],
+    builtins: null,
+  },
+  ui: { uses: ["api", "lib", "http"], types: ["rest", "events"], builtins: ["node:util", "node:zlib"] },
   sim: {
     uses: ["events", "raft_app", "driver", "groups", "raft", "store", "wire", "storage", "transport", "lib"],
     types: [],
@@ -65,14 +70,9 @@ const reaches: Readonly<Record<string, Reach>> = {
 const exceptions: readonly { readonly from: RegExp; readonly to: RegExp; readonly because: string }[] = [
   { from: /^src\/auth\/passwords\.ts$/, to: /^src\/runtime\/bcrypt\.ts$/, because: "only Bun has a native bcrypt" },
   { from: /^src\/auth\/hash_queue\.ts$/, to: /^node:(os|process)$/, because: "the size of the thread pool" },
-  {
-    from: /^src\/service\/cluster\/members\.ts$/,
-    to: /^src\/local\/server_list\.ts$/,
-    because: "a new address must pass the parser that every node applies",
-  },
   { from: /^src\/lib\/checksum\.ts$/, to: /^node:zlib$/, because: "CRC-32 in native code" },
   { from: /^src\/client\/http\/client\.ts$/, to: /^src\/runtime\/system_clock\.ts$/, because: "pauses between rounds" },
-  { from: /^src\/(storage|local)\//, to: /^src\/runtime\/runtime\.ts$/, because: "the port's error class is a value" },
+  { from: /^src\/(storage|demo)\//, to: /^src\/runtime\/runtime\.ts$/, because: "the port's error class is a value" },
   {
     from: /^src\/client\/rpc\/connection\.ts$/,
     to: /^src\/runtime\/web_socket\.ts$/,

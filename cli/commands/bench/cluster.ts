@@ -5,11 +5,11 @@ import { join } from "node:path";
 import type { Context } from "../../context.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
 import { seededRandom } from "../../../src/lib/random.ts";
-import { LocalCluster, type StartFailure } from "../../../src/local/cluster.ts";
-import type { ClusterFile, TransportKind } from "../../../src/local/cluster_file.ts";
-import { LossyRelays } from "../../../src/local/lossy_relays.ts";
-import { freePorts } from "../../../src/local/ports.ts";
-import { formatHostPort, type ServerAddress } from "../../../src/local/server_list.ts";
+import { LocalCluster, type StartFailure } from "../../../src/demo/cluster.ts";
+import type { ClusterFile, TransportKind } from "../../../src/demo/cluster_file.ts";
+import { LossyRelays } from "../../../src/demo/lossy_relays.ts";
+import { freePorts } from "../../../src/demo/ports.ts";
+import { formatHostPort, type ServerAddress } from "../../../src/api/server_list.ts";
 
 export interface BenchClusterPlan {
   readonly nodes: number;

@@ -1,6 +1,6 @@
 /** Validates the options of `proa bench` and turns them into a plan, before any I/O. */
 import { usageError } from "../../parser/usage_error.ts";
-import type { TransportKind } from "../../../src/local/cluster_file.ts";
+import type { TransportKind } from "../../../src/demo/cluster_file.ts";
 
 export type Operation = "put" | "get";
 export type Consistency = "linearizable" | "lease" | "stale";

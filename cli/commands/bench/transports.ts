@@ -11,7 +11,7 @@ import { HttpClient } from "../../../src/client/http/client.ts";
 import { parseServerError } from "../../../src/client/http/server_error.ts";
 import { assert } from "../../../src/lib/assert.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
-import type { TransportKind } from "../../../src/local/cluster_file.ts";
+import type { TransportKind } from "../../../src/demo/cluster_file.ts";
 import { BenchCluster } from "./cluster.ts";
 import { planOf, type BenchRequest } from "./plan.ts";
 import { grouped, timeText, type BenchJson } from "./report.ts";

@@ -2,7 +2,7 @@
 import { command, flag, option, optionOr, required, rest } from "../../parser/command.ts";
 import { pathText } from "../../parser/home_path.ts";
 import { integer, text } from "../../parser/values.ts";
-import { parseServers } from "../../../src/local/server_list.ts";
+import { parseServers } from "../../../src/api/server_list.ts";
 
 /** The maximum validity of a certificate. No CA in a system trust store is valid for longer. */
 const daysMax = 36_500;

@@ -2,7 +2,7 @@
 import type { Context } from "../../context.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
 import { quoteWord } from "../../../src/lib/shell_quote.ts";
-import type { ServerAddress } from "../../../src/local/server_list.ts";
+import type { ServerAddress } from "../../../src/api/server_list.ts";
 import {
   readSigner,
   writeAuthority,

@@ -6,7 +6,7 @@ import { idList } from "../../parser/values.ts";
 import { table } from "../../output/table.ts";
 import { isRecord, parseJson } from "../../../src/lib/json.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
-import { formatHostPort, parseServers } from "../../../src/local/server_list.ts";
+import { formatHostPort, parseServers } from "../../../src/api/server_list.ts";
 
 interface PlanOption {
   readonly plan: boolean;

@@ -1,10 +1,10 @@
 /** The banner of a demo that is ready. */
 import type { Context } from "../../context.ts";
-import { leaderOf, type LocalCluster } from "../../../src/local/cluster.ts";
+import { leaderOf, type LocalCluster } from "../../../src/demo/cluster.ts";
 import { faultLine } from "../../../src/faults/fault_text.ts";
-import { readFaults } from "../../../src/local/fault_files.ts";
-import { etcdPorts } from "../../../src/local/cluster_file.ts";
-import { formatHostPort } from "../../../src/local/server_list.ts";
+import { readFaults } from "../../../src/demo/fault_files.ts";
+import { etcdPorts } from "../../../src/demo/cluster_file.ts";
+import { formatHostPort } from "../../../src/api/server_list.ts";
 import { clientCommand, clusterJson, demoCommand, warnOfOthers } from "./cluster.ts";
 import { demoDashboard } from "../ui/address.ts";
 import type { Started } from "./start.ts";

@@ -1,8 +1,8 @@
 /** `proa demo up`: starts a cluster whose nodes outlive this process. */
 import type { Context } from "../../context.ts";
 import { exitOfSignal, StopSignals } from "../../process/stop_signals.ts";
-import type { LocalCluster } from "../../../src/local/cluster.ts";
-import { waitFor } from "../../../src/local/wait.ts";
+import type { LocalCluster } from "../../../src/demo/cluster.ts";
+import { waitFor } from "../../../src/host/wait.ts";
 import { announce } from "./announce.ts";
 import { clusterIn, startError } from "./cluster.ts";
 import { lockedError, orStop, refuseOthers, startDeadline, startNodes } from "./start.ts";

@@ -4,14 +4,14 @@ import type { Context } from "../../context.ts";
 import { namedEndpoints } from "../../client/endpoints.ts";
 import { table } from "../../output/table.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
-import { LocalCluster, leaderOf, type NodeState, type StartFailure } from "../../../src/local/cluster.ts";
-import type { ClusterFile, ClusterMode, TransportKind } from "../../../src/local/cluster_file.ts";
+import { LocalCluster, leaderOf, type NodeState, type StartFailure } from "../../../src/demo/cluster.ts";
+import type { ClusterFile, ClusterMode, TransportKind } from "../../../src/demo/cluster_file.ts";
 import { quoteWord } from "../../../src/lib/shell_quote.ts";
 import { faultRows } from "../../../src/faults/fault_text.ts";
-import { faultJson, type LinkFaultJson, readFaults } from "../../../src/local/fault_files.ts";
-import type { Layout } from "../../../src/local/layout.ts";
-import { demoDirectory, demoTlsPaths } from "../../../src/local/paths.ts";
-import { formatHostPort } from "../../../src/local/server_list.ts";
+import { faultJson, type LinkFaultJson, readFaults } from "../../../src/demo/fault_files.ts";
+import type { Layout } from "../../../src/demo/layout.ts";
+import { demoDirectory, demoTlsPaths } from "../../../src/demo/paths.ts";
+import { formatHostPort } from "../../../src/api/server_list.ts";
 import { globalsInContext } from "../../client/contexts.ts";
 
 /** The cluster in `dir`, or this user's own. */

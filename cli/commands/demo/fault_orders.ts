@@ -7,10 +7,10 @@ import { exchange } from "../../../src/client/http/exchange.ts";
 import type { Security } from "../../../src/client/security.ts";
 import type { LinkFault } from "../../../src/faults/link_faults.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
-import { readFaults, secretIn, writeFaults } from "../../../src/local/fault_files.ts";
-import type { NodeFile } from "../../../src/local/node_file.ts";
-import { processIsPaused } from "../../../src/local/processes.ts";
-import { waitFor } from "../../../src/local/wait.ts";
+import { readFaults, secretIn, writeFaults } from "../../../src/demo/fault_files.ts";
+import type { NodeFile } from "../../../src/host/node_file.ts";
+import { processIsPaused } from "../../../src/host/processes.ts";
+import { waitFor } from "../../../src/host/wait.ts";
 
 /** The HTTP status of a node that has loaded the faults. */
 const ok = 200;

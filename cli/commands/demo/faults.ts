@@ -7,10 +7,10 @@ import { type Demo, idsOf, processOf, refuseNone } from "./named_nodes.ts";
 import { faultLine } from "../../../src/faults/fault_text.ts";
 import { type Direction, type LinkFault, type Trouble, withTrouble } from "../../../src/faults/link_faults.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
-import { faultJson } from "../../../src/local/fault_files.ts";
-import type { NodeFile } from "../../../src/local/node_file.ts";
-import { processIsPaused, requirePosix, signalProcess } from "../../../src/local/processes.ts";
-import { waitUntil } from "../../../src/local/wait.ts";
+import { faultJson } from "../../../src/demo/fault_files.ts";
+import type { NodeFile } from "../../../src/host/node_file.ts";
+import { processIsPaused, requirePosix, signalProcess } from "../../../src/host/processes.ts";
+import { waitUntil } from "../../../src/host/wait.ts";
 
 interface Place {
   readonly dir: string | undefined;

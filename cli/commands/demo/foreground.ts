@@ -7,8 +7,8 @@ import { clientEnvironment, clusterIn, demoCommand, startError } from "./cluster
 import { Prompt } from "../shell/prompt.ts";
 import { fileOfRunning, orStop, startDeadline, startNodes, type Started, type StartOptions } from "./start.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
-import type { LocalCluster } from "../../../src/local/cluster.ts";
-import { Owner } from "../../../src/local/owner.ts";
+import type { LocalCluster } from "../../../src/demo/cluster.ts";
+import { Owner } from "../../../src/demo/owner.ts";
 
 /** Milliseconds to wait for the lock, which another command may hold briefly to test it. */
 const glanceMs = 300;

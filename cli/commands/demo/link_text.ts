@@ -2,7 +2,7 @@
 import { InvalidValueError, type Parse } from "../../parser/command.ts";
 import { integer } from "../../parser/values.ts";
 import { durationMs } from "../../../src/lib/duration.ts";
-import { localNodesMax } from "../../../src/local/server_list.ts";
+import { localNodesMax } from "../../../src/api/server_list.ts";
 
 /** A node id, or the word `leader`. */
 export type NodeName = number | "leader";

@@ -3,7 +3,7 @@ import type { Context } from "../../context.ts";
 import { jsonLine, out } from "../../output/output.ts";
 import { clusterIn, demoCommand } from "./cluster.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
-import { LogFile } from "../../../src/local/log_file.ts";
+import { LogFile } from "../../../src/demo/log_file.ts";
 import { sleep } from "../../../src/lib/sleep.ts";
 
 /** The polling interval for followed files, in milliseconds. */

@@ -3,10 +3,10 @@ import type { Context } from "../../context.ts";
 import { demoCommand, clientCommand } from "./cluster.ts";
 import type { NodeName } from "./link_text.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
-import { leaderOf, type LocalCluster } from "../../../src/local/cluster.ts";
-import type { ClusterFile } from "../../../src/local/cluster_file.ts";
-import type { NodeFile } from "../../../src/local/node_file.ts";
-import type { ServerAddress } from "../../../src/local/server_list.ts";
+import { leaderOf, type LocalCluster } from "../../../src/demo/cluster.ts";
+import type { ClusterFile } from "../../../src/demo/cluster_file.ts";
+import type { NodeFile } from "../../../src/host/node_file.ts";
+import type { ServerAddress } from "../../../src/api/server_list.ts";
 
 /** A demo and the configuration of its last start. */
 export interface Demo {

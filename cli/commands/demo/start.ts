@@ -5,13 +5,13 @@ import { readVariable } from "../../parser/global_options.ts";
 import { integer } from "../../parser/values.ts";
 import { demoCommand } from "./cluster.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
-import type { LocalCluster, StartFailure } from "../../../src/local/cluster.ts";
-import { type ClusterFile, type ClusterMode, etcdPorts, type TransportKind } from "../../../src/local/cluster_file.ts";
+import type { LocalCluster, StartFailure } from "../../../src/demo/cluster.ts";
+import { type ClusterFile, type ClusterMode, etcdPorts, type TransportKind } from "../../../src/demo/cluster_file.ts";
 import { portInUse } from "../../../src/lib/listen_errors.ts";
-import { planCluster } from "../../../src/local/plan.ts";
-import { firstBusyPort, firstPortMax, portIsFree, reserveBlock } from "../../../src/local/ports.ts";
-import { portMax } from "../../../src/local/server_list.ts";
-import { waitUntil } from "../../../src/local/wait.ts";
+import { planCluster } from "../../../src/demo/plan.ts";
+import { firstBusyPort, firstPortMax, portIsFree, reserveBlock } from "../../../src/demo/ports.ts";
+import { portMax } from "../../../src/api/server_list.ts";
+import { waitUntil } from "../../../src/host/wait.ts";
 
 export interface StartOptions {
   readonly nodes: number | undefined;

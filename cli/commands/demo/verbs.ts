@@ -14,12 +14,12 @@ import {
 import type { NodeName } from "./link_text.ts";
 import { idsOf, processOf, refuseNone, serverOf } from "./named_nodes.ts";
 import { lockedError, startDeadline } from "./start.ts";
-import type { LocalCluster, StartFailure } from "../../../src/local/cluster.ts";
-import type { ClusterFile } from "../../../src/local/cluster_file.ts";
-import type { NodeFile } from "../../../src/local/node_file.ts";
-import { postRequest, requestIsPending } from "../../../src/local/requests.ts";
-import type { ServerAddress } from "../../../src/local/server_list.ts";
-import { waitUntil } from "../../../src/local/wait.ts";
+import type { LocalCluster, StartFailure } from "../../../src/demo/cluster.ts";
+import type { ClusterFile } from "../../../src/demo/cluster_file.ts";
+import type { NodeFile } from "../../../src/host/node_file.ts";
+import { postRequest, requestIsPending } from "../../../src/demo/requests.ts";
+import type { ServerAddress } from "../../../src/api/server_list.ts";
+import { waitUntil } from "../../../src/host/wait.ts";
 
 interface Place {
   readonly dir: string | undefined;

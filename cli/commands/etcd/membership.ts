@@ -5,7 +5,7 @@ import { setProcessSecurity } from "../../../src/client/security.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
 import { serviceAddresses } from "../../../src/lib/member_url.ts";
 import { sleep } from "../../../src/lib/sleep.ts";
-import { formatHostPort, formatServers } from "../../../src/local/server_list.ts";
+import { formatHostPort, formatServers } from "../../../src/api/server_list.ts";
 import type { NodeTlsSettings } from "../../../src/net/tls/node_tls.ts";
 import type { NodeSettingValues } from "../../config/node_settings.ts";
 import type { Environment } from "../../context.ts";

@@ -2,7 +2,7 @@
 import { resolve } from "node:path";
 import { ProaError } from "../../../src/lib/errors.ts";
 import { isLoopbackName } from "../../../src/lib/hosts.ts";
-import { formatHostPort } from "../../../src/local/server_list.ts";
+import { formatHostPort } from "../../../src/api/server_list.ts";
 import type { Node } from "../../../src/store/groups/mod.ts";
 import { parseAddress } from "../../../src/server/addresses.ts";
 import { hasIdentity } from "../../../src/storage/mod.ts";

@@ -1,7 +1,7 @@
 /** Translates etcd's URL flags into addresses. */
 import { isLoopbackName, parseHost } from "../../../src/lib/hosts.ts";
 import { addressOfUrl } from "../../../src/lib/member_url.ts";
-import { formatHostPort, type HostPort } from "../../../src/local/server_list.ts";
+import { formatHostPort, type HostPort } from "../../../src/api/server_list.ts";
 import type { EtcdListenAddress } from "../../../src/server/settings.ts";
 import { InvalidValueError } from "../../parser/command.ts";
 import { type EtcdFlags, usage } from "./flags.ts";

@@ -2,7 +2,7 @@
 import { existsSync, realpathSync, statSync } from "node:fs";
 import { jsonLine } from "../../output/output.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
-import { readJsonObject, replaceFile } from "../../../src/local/state_file.ts";
+import { readJsonObject, replaceFile } from "../../../src/host/state_file.ts";
 
 /** The maximum age of the saved revision, in milliseconds. Events of this period are repeated after a power cut. */
 const saveMs = 100;

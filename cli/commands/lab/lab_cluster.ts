@@ -11,12 +11,12 @@ import { getKey, putKey } from "../../../src/client/http/kv_requests.ts";
 import { Client } from "../../../src/client/client.ts";
 import { withTrouble } from "../../../src/faults/link_faults.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
-import { leaderOf, LocalCluster, type StartFailure } from "../../../src/local/cluster.ts";
-import { type ClusterFile, writeClusterFile } from "../../../src/local/cluster_file.ts";
-import { nodeIsReady } from "../../../src/local/node_view.ts";
-import { freePorts } from "../../../src/local/ports.ts";
-import { formatHostPort, type ServerAddress } from "../../../src/local/server_list.ts";
-import { waitFor } from "../../../src/local/wait.ts";
+import { leaderOf, LocalCluster, type StartFailure } from "../../../src/demo/cluster.ts";
+import { type ClusterFile, writeClusterFile } from "../../../src/demo/cluster_file.ts";
+import { nodeIsReady } from "../../../src/demo/node_view.ts";
+import { freePorts } from "../../../src/demo/ports.ts";
+import { formatHostPort, type ServerAddress } from "../../../src/api/server_list.ts";
+import { waitFor } from "../../../src/host/wait.ts";
 import { systemClock } from "../../../src/runtime/system_clock.ts";
 
 /** How many milliseconds nodes may take to start, stop or agree on a busy machine. */

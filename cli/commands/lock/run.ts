@@ -11,7 +11,7 @@ import { exitOfSignal } from "../../process/stop_signals.ts";
 import type { Lock } from "../../../src/client/leases/lock.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
 import { quoteWord } from "../../../src/lib/shell_quote.ts";
-import { requirePosix } from "../../../src/local/processes.ts";
+import { requirePosix } from "../../../src/host/processes.ts";
 import { inheritedEnvironment } from "../../process/proxy_variables.ts";
 
 export interface LockRequest {

@@ -5,7 +5,7 @@ import { nodeSettingFlags } from "../../config/node_settings.ts";
 import { pathText } from "../../parser/home_path.ts";
 import { text } from "../../parser/values.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
-import { parseServers } from "../../../src/local/server_list.ts";
+import { parseServers } from "../../../src/api/server_list.ts";
 
 const config = option("file", text, "a file with settings, see proa help config", { defaultText: "$PROA_CONFIG" });
 

@@ -15,8 +15,8 @@ import { notePausedBackups } from "../snapshot/scheduled.ts";
 import { readSurvivors, type SpaceSurvivor, type Survivor } from "../snapshot/survivor.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
 import { quoteLine } from "../../../src/lib/shell_quote.ts";
-import { readNodeFile } from "../../../src/local/node_file.ts";
-import { formatHostPort, formatServers, type ServerAddress } from "../../../src/local/server_list.ts";
+import { readNodeFile } from "../../../src/host/node_file.ts";
+import { formatHostPort, formatServers, type ServerAddress } from "../../../src/api/server_list.ts";
 import { type GroupId, newMembership, type Server } from "../../../src/raft/mod.ts";
 import {
   createRestoredDirectory,

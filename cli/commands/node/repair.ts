@@ -9,10 +9,10 @@ import { clusterSource } from "../snapshot/download.ts";
 import { restartCommand, verifiedProcess } from "./verbs.ts";
 import type { HttpClient } from "../../../src/client/http/client.ts";
 import type { NodeReport } from "../../../src/client/node_status.ts";
-import { assess, spareVoters } from "../../../src/lib/cluster_health.ts";
+import { assess, spareVoters } from "../../../src/api/cluster_health.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
 import { sleep } from "../../../src/lib/sleep.ts";
-import { findNode, stopNode } from "../../../src/local/node_process.ts";
+import { findNode, stopNode } from "../../../src/host/node_process.ts";
 import {
   freePath,
   type Identity,

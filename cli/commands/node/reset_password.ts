@@ -1,7 +1,7 @@
 /** Implements `proa node reset-password`: leaves a request in the data directory and waits for the node to apply it. */
 import { existsSync, lchownSync, renameSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { ProaError } from "../../../src/lib/errors.ts";
-import { waitUntil } from "../../../src/local/wait.ts";
+import { waitUntil } from "../../../src/host/wait.ts";
 import { resetRequestPath } from "../../../src/server/root_reset.ts";
 import { digestOfPassword } from "../../../src/service/access/users.ts";
 import { explainingFileErrors } from "../../../src/storage/mod.ts";

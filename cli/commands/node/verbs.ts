@@ -8,10 +8,10 @@ import { etcdStartCommand } from "../etcd/data_directory.ts";
 import { table } from "../../output/table.ts";
 import { isRecord, parseJson } from "../../../src/lib/json.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
-import { lockHolder } from "../../../src/local/lock_holder.ts";
-import { type NodeFile, readNodeFile } from "../../../src/local/node_file.ts";
-import { killNode, stopNode } from "../../../src/local/node_process.ts";
-import { defaultDataDirectory } from "../../../src/local/paths.ts";
+import { lockHolder } from "../../../src/host/lock_holder.ts";
+import { type NodeFile, readNodeFile } from "../../../src/host/node_file.ts";
+import { killNode, stopNode } from "../../../src/host/node_process.ts";
+import { defaultDataDirectory } from "../../../src/demo/paths.ts";
 import { quoteWord } from "../../../src/lib/shell_quote.ts";
 import { directoryInUse } from "../../../src/storage/mod.ts";
 

@@ -11,7 +11,7 @@ import { complete } from "./completion.ts";
 import { promptHelp } from "../demo/prompt_help.ts";
 import { exitStatusOf } from "../../process/process_group.ts";
 import { assert } from "../../../src/lib/assert.ts";
-import { replaceFile } from "../../../src/local/state_file.ts";
+import { replaceFile } from "../../../src/host/state_file.ts";
 
 export interface PromptOptions {
   /** The available commands. */

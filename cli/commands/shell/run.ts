@@ -11,7 +11,7 @@ import { exitOfSignal } from "../../process/stop_signals.ts";
 import { Prompt, runWords, wordsOf } from "./prompt.ts";
 import { processAuthorization } from "../../../src/client/credentials.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
-import { demoDirectory } from "../../../src/local/paths.ts";
+import { demoDirectory } from "../../../src/demo/paths.ts";
 
 export async function shell(context: Context): Promise<void> {
   const { commands, runtime, globals, output } = context;

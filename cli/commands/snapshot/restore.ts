@@ -16,7 +16,7 @@ import { notePausedBackups, withLocalBackup } from "./scheduled.ts";
 import type { Store } from "../../../src/store/mod.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
 import { quoteLine } from "../../../src/lib/shell_quote.ts";
-import { formatHostPort } from "../../../src/local/server_list.ts";
+import { formatHostPort } from "../../../src/api/server_list.ts";
 import { type EntryId, type GroupId, newMembership, type Membership } from "../../../src/raft/mod.ts";
 import { authorityIn } from "../../../src/service/join/join_records.ts";
 import {

@@ -128,7 +128,7 @@ function bodyOf({ voters, quota }: Wishes): Json {
   };
 }
 
-/** test/api/openapi_test.ts verifies that responses have this shape. */
+/** test/protocols/rest/openapi_test.ts verifies that responses have this shape. */
 function asSpace(answer: Json): Space {
   return answer as unknown as Space;
 }

@@ -1,7 +1,7 @@
 /** Addresses of dashboards. */
 import { processSecurity, type Security } from "../../../src/client/security.ts";
-import type { LocalCluster } from "../../../src/local/cluster.ts";
-import { secretIn } from "../../../src/local/fault_files.ts";
+import type { LocalCluster } from "../../../src/demo/cluster.ts";
+import { secretIn } from "../../../src/demo/fault_files.ts";
 import { defaultSpace } from "../../../src/wire/mod.ts";
 
 /** The dashboard opens on `space`, if one is given. */

@@ -7,9 +7,9 @@ import { dashboard, demoDashboard } from "./address.ts";
 import { exchange } from "../../../src/client/http/exchange.ts";
 import type { Security } from "../../../src/client/security.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
-import type { LocalCluster } from "../../../src/local/cluster.ts";
-import { demoDirectory } from "../../../src/local/paths.ts";
-import { formatHostPort } from "../../../src/local/server_list.ts";
+import type { LocalCluster } from "../../../src/demo/cluster.ts";
+import { demoDirectory } from "../../../src/demo/paths.ts";
+import { formatHostPort } from "../../../src/api/server_list.ts";
 
 export interface UiOptions {
   readonly print: boolean;

@@ -1,13 +1,13 @@
 /** Node settings: identity, addresses and data directory. */
 import { ProaError } from "../../../src/lib/errors.ts";
-import { formatListenAddress, parseListenAddress } from "../../../src/local/listen_address.ts";
+import { formatListenAddress, parseListenAddress } from "../../../src/api/listen_address.ts";
 import {
   defaultPeerPort,
   formatServers,
   parseServers,
   servicePortOffset,
   withDefaultPort,
-} from "../../../src/local/server_list.ts";
+} from "../../../src/api/server_list.ts";
 import { option } from "../../parser/command.ts";
 import { pathText } from "../../parser/home_path.ts";
 import { endpointList, idList, integer } from "../../parser/values.ts";

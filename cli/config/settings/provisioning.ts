@@ -1,5 +1,5 @@
 /** Node settings for clusters that issue their own certificates. */
-import { defaultPeerPort, formatHostPort, parseServers, withDefaultPort } from "../../../src/local/server_list.ts";
+import { defaultPeerPort, formatHostPort, parseServers, withDefaultPort } from "../../../src/api/server_list.ts";
 import type { Addresses } from "../../../src/server/managed/options.ts";
 import { InvalidValueError, option } from "../../parser/command.ts";
 import { pathText } from "../../parser/home_path.ts";

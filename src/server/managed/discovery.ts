@@ -9,7 +9,7 @@ import { parseServerError } from "../../client/http/server_error.ts";
 import { ProaError } from "../../lib/errors.ts";
 import { isRecord, parseJson } from "../../lib/json.ts";
 import { portError } from "../../lib/listen_errors.ts";
-import { defaultPeerPort, type HostPort, servicePortOffset } from "../../local/server_list.ts";
+import { defaultPeerPort, type HostPort, servicePortOffset } from "../../api/server_list.ts";
 import type { ClientMaterial } from "../../net/tls/credentials.ts";
 import { parseCertificate } from "../../net/tls/inspect.ts";
 import { certificateLifetimeMsDefault, validFor } from "../../net/tls/member_certificate.ts";

@@ -1,8 +1,8 @@
 /** The options of a managed node, and the addresses derived from them. */
 import { networkInterfaces } from "node:os";
 import type { JoinToken } from "../../auth/join_token.ts";
-import type { ListenAddress } from "../../local/listen_address.ts";
-import type { ServerAddress } from "../../local/server_list.ts";
+import type { ListenAddress } from "../../api/listen_address.ts";
+import type { ServerAddress } from "../../api/server_list.ts";
 import { isLoopback } from "../../transport/mod.ts";
 import type { NodeSettings } from "../settings.ts";
 

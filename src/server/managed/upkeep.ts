@@ -2,7 +2,7 @@
 import { rootRole } from "../../auth/rules.ts";
 import { ProaError } from "../../lib/errors.ts";
 import type { Logger } from "../../lib/logger.ts";
-import { type ListenAddress, listenAt } from "../../local/listen_address.ts";
+import { type ListenAddress, listenAt } from "../../api/listen_address.ts";
 import { memberSubject } from "../../net/tls/member_certificate.ts";
 import type { NodeService } from "../../store/groups/mod.ts";
 import type { Server } from "../../raft/mod.ts";

@@ -2,7 +2,7 @@
 import type { Disposals } from "../../lib/disposals.ts";
 import { ProaError } from "../../lib/errors.ts";
 import { sleep } from "../../lib/sleep.ts";
-import { parseServers } from "../../local/server_list.ts";
+import { parseServers } from "../../api/server_list.ts";
 import {
   checkOptionNames,
   type Leadership,

@@ -1,7 +1,7 @@
 /** Changes the members of the cluster. */
 import { invalidRequest, ProaError } from "../../lib/errors.ts";
 import { sleep } from "../../lib/sleep.ts";
-import { parseServers } from "../../local/server_list.ts";
+import { parseServers } from "../../api/server_list.ts";
 import { throwUncaught } from "../../net/http/failure_boundary.ts";
 import { type GuardedOutcome, type MembershipRequest, type SpaceVoters, targetOf } from "../../store/groups/mod.ts";
 import type { Membership, NodeId, Server } from "../../raft/mod.ts";

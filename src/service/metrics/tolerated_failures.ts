@@ -1,5 +1,5 @@
 /** How far a cluster is from losing its majority, as its leader sees it. */
-import { replicating, spareVoters } from "../../lib/cluster_health.ts";
+import { replicating, spareVoters } from "../../api/cluster_health.ts";
 import type { NodeStatus } from "../../store/groups/mod.ts";
 
 /** Null on any node but the leader. */

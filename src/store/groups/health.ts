@@ -1,4 +1,4 @@
-/** The interface between a node and its health monitor (`src/health`). */
+/** The interface between a node and its health monitor (`src/server/health`). */
 import type { Alarm, HealthStatus } from "../../lib/alarms.ts";
 import type { Entry, GroupId } from "../../raft/mod.ts";
 

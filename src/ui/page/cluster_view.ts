@@ -7,7 +7,7 @@ import {
   spareVoters,
   unavailableText,
   type Verdict,
-} from "../../lib/cluster_health.ts";
+} from "../../api/cluster_health.ts";
 import type { LinkFault, NodeReply, NodeStatus, Peer, Sample } from "./shapes.ts";
 import * as texts from "./texts.ts";
 

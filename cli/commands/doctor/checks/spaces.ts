@@ -2,7 +2,7 @@
 import { bytesText } from "../../../output/bytes_text.ts";
 import type { Examination, SpaceReport } from "../examination.ts";
 import type { Finding } from "../finding.ts";
-import { unavailableText } from "../../../../src/lib/cluster_health.ts";
+import { unavailableText } from "../../../../src/api/cluster_health.ts";
 
 const common = { nodes: [], here: false } as const;
 

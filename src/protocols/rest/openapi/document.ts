@@ -31,7 +31,7 @@ export interface DocumentedRoute {
 
 type Json = Readonly<Record<string, unknown>>;
 
-/** A route without a description is left out, and test/api/openapi_test.ts fails. */
+/** A route without a description is left out, and test/protocols/rest/openapi_test.ts fails. */
 export function openapiDocument(routes: readonly DocumentedRoute[], version: string): Json {
   const all = routes.flatMap((route) => {
     if (route.inSpaces !== true) return [route];

@@ -1,5 +1,5 @@
 /**
- * The purpose, parameters and responses of each method of each route in routes.ts. test/api/openapi_test.ts compares
+ * The purpose, parameters and responses of each method of each route in routes.ts. test/protocols/rest/openapi_test.ts compares
  * these entries with the routes and with real responses.
  */
 import type { z } from "zod";

@@ -1,6 +1,6 @@
 /**
  * The JSON schemas of requests and responses, for the OpenAPI document. A schema is derived from the route's own table
- * or schema if it has one. test/api/openapi_test.ts checks the others against real responses.
+ * or schema if it has one. test/protocols/rest/openapi_test.ts checks the others against real responses.
  */
 import { z } from "zod";
 import { fieldsOfOp as fieldsOfBatchOp } from "../../../client/keys/batch_operations.ts";

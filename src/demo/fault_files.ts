@@ -1,0 +1,76 @@
+/**
+ * The faults directory: the injected link faults (`links.json`) and the secret that authorizes changes (`secret`).
+ * Commands write both files, and nodes read them.
+ */
+import { randomBytes } from "node:crypto";
+import { existsSync, mkdirSync, readFileSync } from "node:fs";
+import { join } from "node:path";
+import type { LinkFault } from "../faults/link_faults.ts";
+import { ProaError } from "../lib/errors.ts";
+import { isRecord } from "../lib/json.ts";
+import { errorCode } from "../lib/system_errors.ts";
+import { isPositiveInteger, readJsonObject, replaceFile } from "../host/state_file.ts";
+
+/** One direction of a link, as it appears in files, HTTP responses and `--json`. */
+export interface LinkFaultJson {
+  readonly from: number;
+  readonly to: number;
+  readonly cut: boolean;
+  readonly delay_ms: number;
+  readonly jitter_ms: number;
+  /** The loss rate, from 0 to 1. */
+  readonly drop: number;
+}
+
+/**
+ * Creates the directory and its secret if they are missing, and returns the secret. Only this user can read it.
+ * Concurrent processes may each create a secret and the last write wins, so callers must not cache it.
+ */
+export function secretIn(directory: string): string {
+  try {
+    return keepSecret(directory);
+  } catch (error) {
+    const code = errorCode(error);
+    if (code === null) throw error;
+    throw new ProaError("LOCAL_RESOURCE", `Cannot store the fault injection secret in ${directory}: ${code}`, {
+      hint: "it must be a directory that this user can write",
+      cause: error,
+    });
+  }
+}
+
+function keepSecret(directory: string): string {
+  const path = join(directory, "secret");
+  mkdirSync(directory, { recursive: true, mode: 0o700 });
+  if (!existsSync(path)) replaceFile(path, randomBytes(32).toString("hex"));
+  return readFileSync(path, "utf8").trim();
+}
+
+/** The injected faults; empty if there is no file. Throws LOCAL_RESOURCE if the file is corrupt. */
+export function readFaults(directory: string): readonly LinkFault[] {
+  const path = join(directory, "links.json");
+  const { links } = readJsonObject(path) ?? { links: [] };
+  if (Array.isArray(links) && links.every(isLinkFault)) return links.map(fromJson);
+  throw new ProaError("LOCAL_RESOURCE", `Cannot read the fault rules: ${path} is corrupt`, {
+    hint: "delete the file, then inject the faults again",
+  });
+}
+
+export function writeFaults(directory: string, faults: readonly LinkFault[]): void {
+  replaceFile(join(directory, "links.json"), `${JSON.stringify({ links: faults.map(faultJson) })}\n`);
+}
+
+export function faultJson({ from, to, cut, delayMs, jitterMs, drop }: LinkFault): LinkFaultJson {
+  return { from, to, cut, delay_ms: delayMs, jitter_ms: jitterMs, drop };
+}
+
+function fromJson({ from, to, cut, delay_ms: delayMs, jitter_ms: jitterMs, drop }: LinkFaultJson): LinkFault {
+  return { from, to, cut, delayMs, jitterMs, drop };
+}
+
+function isLinkFault(value: unknown): value is LinkFaultJson {
+  if (!isRecord(value)) return false;
+  const { from, to, cut, delay_ms: delayMs, jitter_ms: jitterMs, drop } = value;
+  const areNumbers = [delayMs, jitterMs, drop].every((number) => typeof number === "number" && number >= 0);
+  return isPositiveInteger(from) && isPositiveInteger(to) && typeof cut === "boolean" && areNumbers;
+}

@@ -1,0 +1,116 @@
+/** Watches this node's disk and memory, raises an alarm before either runs out, and reclaims disk space. */
+import type { Alarm } from "../../lib/alarms.ts";
+import type { Node } from "../../store/groups/mod.ts";
+import type { GroupId } from "../../raft/mod.ts";
+import type { DiskSpace } from "../../storage/mod.ts";
+
+export interface Resources {
+  readonly disk: DiskSpace;
+  /** Returns the space of compacted log entries to the file system, copying at most the given bytes. */
+  readonly shrinkLog: (copyBytesMax: number) => void;
+  readonly memoryLimitBytes: number;
+  readonly residentBytes: () => number;
+}
+
+const mebibyte = 1024 * 1024;
+/** Free disk space for writes that are in flight when the alarm is raised, and for deletes afterwards. */
+const marginBytesMax = 128 * mebibyte;
+/** Memory for the runtime, connections and buffers under load. */
+const overheadBytesMax = 256 * mebibyte;
+/** What a key costs beyond its name and value: in memory, and in a snapshot. */
+const keyMemoryBytes = 160;
+const keySnapshotBytes = 48;
+/** A store addresses its key names with 31 bits. The rest is a margin for writes in flight. */
+const namesBytesMax = 1792 * mebibyte;
+/** Shrinking the log blocks the node, so it copies no more than this. */
+const copyBytesMax = 16 * mebibyte;
+
+export class Capacity {
+  private diskAlarm: Alarm | null = null;
+  private memoryAlarm: Alarm | null = null;
+  /** Free bytes beyond the threshold of the disk alarm. */
+  private spareBytes = Infinity;
+  private marginBytes = 0;
+  private needsShrink = true;
+
+  constructor(
+    private readonly node: Node,
+    private readonly resources: Resources,
+  ) {}
+
+  get alarms(): readonly Alarm[] {
+    return [this.diskAlarm, this.memoryAlarm].filter((alarm) => alarm !== null);
+  }
+
+  /** Returns whether an alarm was raised or cleared. */
+  measure(): boolean {
+    const before = this.alarms.length;
+    this.diskAlarm = this.checkDisk();
+    this.memoryAlarm = this.checkMemory();
+    return this.alarms.length !== before;
+  }
+
+  hasRoomForSnapshot(group: GroupId): boolean {
+    const available = this.resources.disk.measure()?.available ?? Infinity;
+    return available > this.bytesOf([group, ...this.node.snapshottingGroups], keySnapshotBytes) + mebibyte;
+  }
+
+  /** When the disk is close to its alarm, replaces the log by snapshots and shrinks the log file. Not within a turn. */
+  reclaimDisk(): void {
+    const { node, resources } = this;
+    const { disk } = resources;
+    disk.ensureReserve(this.spareBytes - this.marginBytes / 2);
+    if (this.spareBytes > this.marginBytes) return;
+    const available = disk.measure()?.available ?? 0;
+    if (this.needsShrink && available > mebibyte) resources.shrinkLog(Math.min(copyBytesMax, available / 2));
+    const { log, snapshots } = disk.usage();
+    this.needsShrink = log + snapshots - this.bytesOf(node.hostedGroups, keySnapshotBytes) > this.marginBytes / 8;
+    if (!this.needsShrink) return;
+    this.needsShrink = node.hostedGroups.filter((group) => node.compactLog(group)).length > 0;
+  }
+
+  /** The node needs room for a new snapshot next to the old one, because only a snapshot frees disk space. */
+  private checkDisk(): Alarm | null {
+    const { disk } = this.resources;
+    const space = disk.measure();
+    if (space === null) return null;
+    this.marginBytes = Math.min(marginBytesMax, space.size / 3);
+    const needed = this.bytesOf(this.node.hostedGroups, keySnapshotBytes) + this.marginBytes;
+    this.spareBytes = space.available - needed;
+    if (this.spareBytes < 0) this.spareBytes += disk.usage().partialSnapshots;
+    if (this.spareBytes >= (this.diskAlarm === null ? 0 : this.marginBytes / 8)) return null;
+    disk.shrinkReserveIfFull();
+    return this.alarm("NOSPACE", `is low on disk space: ${mib(space.available)} free, ${mib(needed)} needed`);
+  }
+
+  /** The store gets half of the usable memory, because a replica holds two copies while it installs a snapshot. */
+  private checkMemory(): Alarm | null {
+    const { memoryLimitBytes: limit, residentBytes } = this.resources;
+    const hysteresis = this.memoryAlarm === null ? 1 : 0.95;
+    const budget = (limit - Math.min(overheadBytesMax, limit / 2)) / 2;
+    const used = this.bytesOf(this.node.hostedGroups, keyMemoryBytes);
+    const low = `is low on memory (limit ${mib(limit)})`;
+    if (used > hysteresis * budget)
+      return this.alarm("NOMEMORY", `${low}: keys and history take ${mib(used)} of the ${mib(budget)} allowed`);
+    if (this.node.hostedGroups.some((group) => this.node.storeOf(group).memory.names > hysteresis * namesBytesMax))
+      return this.alarm("NOMEMORY", `has reached the limit of ${mib(namesBytesMax)} for the key names of one space`);
+    const resident = residentBytes();
+    if (resident <= hysteresis * 0.85 * limit) return null;
+    return this.alarm("NOMEMORY", `${low}: the process uses ${mib(resident)}`);
+  }
+
+  private bytesOf(groups: readonly GroupId[], bytesPerKey: number): number {
+    return groups.reduce((sum, group) => {
+      const { memory, keyCount } = this.node.storeOf(group);
+      return sum + memory.data + memory.history + bytesPerKey * keyCount;
+    }, 0);
+  }
+
+  private alarm(kind: Alarm["kind"], problem: string): Alarm {
+    return { kind, node: this.node.id, message: `node ${this.node.id} ${problem}` };
+  }
+}
+
+function mib(bytes: number): string {
+  return `${Math.round(bytes / mebibyte)} MiB`;
+}

@@ -1,0 +1,79 @@
+/** Tracks the processes that run on one peer's data directory, to detect an old copy or a second copy of it. */
+import { skippedBoots } from "../../lib/alarms.ts";
+import type { GroupId, Millis } from "../../raft/mod.ts";
+import type { Incarnation, LogExtent } from "./report.ts";
+
+/** A late message from a stopped process causes two switches after the restart. More than that takes two processes. */
+const switchesMin = 4;
+const switchWindowMs = 15_000;
+const processesMax = 8;
+
+/** A log that a process started with, although an earlier process had more committed entries on disk. */
+export interface ShortLog {
+  readonly group: GroupId;
+  /** Whether the process has received those entries again. */
+  readonly isRefilled: boolean;
+}
+
+interface Seen extends Pick<Incarnation, "process" | "boot"> {
+  readonly logs: Map<GroupId, LogExtent>;
+  readonly shortLogs: Map<GroupId, ShortLog>;
+  readonly heardAt: Millis;
+  /** Estimated from the first report. A delayed later report would make the process look younger than its successor. */
+  readonly startedAt: Millis;
+}
+
+export class Incarnations {
+  /** The latest report of each process, most recent last. */
+  private seen: readonly Seen[] = [];
+  /** When the sender last changed from one process to another known process. */
+  private switches: readonly Millis[] = [];
+
+  /** Returns whether the process is new. */
+  add({ process, boot, uptimeMs, logs }: Incarnation, now: Millis): boolean {
+    const others = this.seen.filter((other) => other.process !== process);
+    const isNew = others.length === this.seen.length;
+    if (!isNew && this.seen.at(-1)?.process !== process) this.switches = [...this.switches, now].slice(-switchesMin);
+    const known = this.seen.find((other) => other.process === process);
+    const latest: Seen = {
+      ...(known ?? { process, boot, startedAt: now - uptimeMs, logs: new Map(), shortLogs: new Map() }),
+      heardAt: now,
+    };
+    this.seen = [...others, latest].slice(-processesMax);
+    this.compareLogs(latest, logs);
+    return isNew;
+  }
+
+  isCloned(now: Millis): boolean {
+    return this.switches.filter((at) => now - at < switchWindowMs).length >= switchesMin;
+  }
+
+  /** Every start increments the boot count on disk. Returns the highest earlier count if the latest is not above it. */
+  get repeatedBoot(): number | null {
+    const boot = Math.max(0, ...this.predecessors.map((seen) => seen.boot));
+    return (this.seen.at(-1)?.boot ?? Infinity) <= boot ? boot : null;
+  }
+
+  /** The short logs of the latest process. */
+  get shortLogs(): readonly ShortLog[] {
+    return [...(this.seen.at(-1)?.shortLogs.values() ?? [])];
+  }
+
+  private compareLogs(latest: Seen, logs: readonly LogExtent[]): void {
+    // A repair accepts the loss in spaces that no other node can restore.
+    const sinceRepair = this.predecessors.filter(({ boot }) => latest.boot - boot < skippedBoots);
+    for (const extent of logs) {
+      const [group, startIndex, durableIndex] = extent;
+      const had = Math.max(0, ...sinceRepair.map((seen) => seen.logs.get(group)?.[2] ?? 0));
+      latest.logs.set(group, extent);
+      if (startIndex < had) latest.shortLogs.set(group, { group, isRefilled: durableIndex >= had });
+      else latest.shortLogs.delete(group);
+    }
+  }
+
+  /** The processes that fell silent before the latest process started. */
+  private get predecessors(): readonly Seen[] {
+    const latest = this.seen.at(-1);
+    return latest === undefined ? [] : this.seen.filter(({ heardAt }) => heardAt < latest.startedAt);
+  }
+}

@@ -1,0 +1,337 @@
+/** Exchanges health reports with the other nodes and keeps the list of active alarms. */
+import { type Alarm, blocksSpace, type HealthStatus, manualAlarmPrefix, stopsNode } from "../../lib/alarms.ts";
+import type { Logger } from "../../lib/logger.ts";
+import type { Clock, Node, NodeHealth } from "../../store/groups/mod.ts";
+import { type Entry, type GroupId, type HealthReport, membersOf, type Millis, type NodeId } from "../../raft/mod.ts";
+import type { Quarantine } from "../../storage/mod.ts";
+import { Capacity, type Resources } from "./capacity.ts";
+import type { GuardedTransport } from "./guarded_transport.ts";
+import { handOverSpaces } from "./handover.ts";
+import { HashCheck } from "./hash_check.ts";
+import { HistoryRelief } from "./history_relief.ts";
+import { Incarnations } from "./incarnations.ts";
+import { decodeReport, encodeReport, type HashSample, type Report } from "./report.ts";
+
+export interface MonitorOptions extends Resources {
+  readonly transport: GuardedTransport;
+  readonly clock: Clock;
+  readonly logger: Logger;
+  readonly autoCompaction: boolean;
+  /** A random number that identifies this process. */
+  readonly process: number;
+  /** The quarantine recorded in the data directory. */
+  readonly quarantine: Quarantine | null;
+  readonly saveQuarantine: (quarantine: Quarantine) => void;
+}
+
+interface Peer {
+  readonly directory: number;
+  readonly incarnations: Incarnations;
+  readonly report: Report;
+  readonly heardAt: Millis;
+}
+
+const reportIntervalMs = 1000;
+/** Changes of leadership are reported after this delay, so that many of them share one report. */
+const changeDelayMs = 50;
+/** A report expires after this time: a node that is down must not block writes. */
+const reportTtlMs = 5000;
+/** Older builds log each report as an unknown message, so a peer that has never reported gets few of them. */
+const probeIntervalMs = 300_000;
+/** Busy replicas are rarely at the same index, so all of them also sample the hash at multiples of this index. */
+const sampleEveryEntries = 128;
+/** A report holds the current hash of this many groups, in rotation, and as many periodic samples. */
+const hashesPerReport = 64;
+/** Between reports, disk and memory are measured whenever this much has been applied. */
+const measureEveryBytes = 512 * 1024;
+
+export class HealthMonitor implements NodeHealth {
+  outOfService: Alarm | null = null;
+  /** The alarms that this node raised, those that any node raised, and the latter together with manual alarms. */
+  private raised: readonly Alarm[] = [];
+  private detected: readonly Alarm[] = [];
+  private alarms: readonly Alarm[] = [];
+  private records: Node["records"] | null = null;
+  private quarantine: Quarantine | null;
+  private readonly capacity: Capacity;
+  private readonly relief: HistoryRelief;
+  private readonly peers = new Map<NodeId, Peer>();
+  private readonly probedAt = new Map<NodeId, Millis>();
+  private readonly checks = new Map<GroupId, HashCheck>();
+  private unsent: HashSample[] = [];
+  private rotation = 0;
+  private unmeasuredBytes = 0;
+  private readonly startedAt: Millis;
+  /** The end of each log at startup. */
+  private readonly startIndexes: ReadonlyMap<GroupId, number>;
+  private dueAt: Millis = Infinity;
+  private cancelTimer: () => void = () => undefined;
+
+  constructor(
+    private readonly node: Node,
+    private readonly options: MonitorOptions,
+  ) {
+    this.capacity = new Capacity(node, options);
+    this.relief = new HistoryRelief(node);
+    this.startedAt = options.clock.now();
+    this.startIndexes = new Map(node.hostedGroups.map((group) => [group, node.inspect(group).log.lastIndex]));
+    this.quarantine = options.quarantine;
+    options.transport.onReport = (message) => this.receive(message);
+    options.transport.onReporterDown = (id) => this.expire(id);
+    node.onChange(() => this.schedule(changeDelayMs));
+    this.capacity.measure();
+    this.update();
+    this.schedule(changeDelayMs);
+  }
+
+  stop(): void {
+    this.cancelTimer();
+    this.dueAt = -Infinity;
+    this.options.transport.onReport = () => undefined;
+  }
+
+  blocking(group: GroupId, commands: Uint8Array): Alarm | null {
+    const alarm = this.alarms.length === 0 ? null : this.capacityAlarmOf(group);
+    return alarm !== null && this.node.storeOf(group).addsData(commands) ? alarm : null;
+  }
+
+  status(): HealthStatus {
+    const { node } = this;
+    const led = new Set(this.livePeers.flatMap(([id, { report }]) => (node.hears(id) ? report.leads : [])));
+    const isOlderBuild = (id: NodeId): boolean => node.hears(id) && !this.peers.has(id);
+    const isAvailable = (group: GroupId): boolean =>
+      led.has(group) || (node.hosts(group) ? node.view(group).ready : node.whereIs(group).some(isOlderBuild));
+    const unavailable = node.spaces.list.filter(({ id }) => !isAvailable(id));
+    return { alarms: this.alarms, unavailable_spaces: unavailable.map(({ name }) => name) };
+  }
+
+  reportedPolicyRevision(): number {
+    return Math.max(0, ...this.policies.values());
+  }
+
+  onApplied(group: GroupId, { index, payload }: Entry): void {
+    if (index % sampleEveryEntries === 0) this.unsent.push(this.sample(group));
+    if (this.node.records !== this.records) this.update();
+    this.unmeasuredBytes += payload.length;
+    if (this.unmeasuredBytes < measureEveryBytes) return;
+    this.unmeasuredBytes = 0;
+    if (this.capacity.measure()) this.update();
+  }
+
+  hasRoomForSnapshot(group: GroupId): boolean {
+    return this.capacity.hasRoomForSnapshot(group);
+  }
+
+  private schedule(delayMs: number): void {
+    const { clock } = this.options;
+    if (clock.now() + delayMs >= this.dueAt) return;
+    this.cancelTimer();
+    this.dueAt = clock.now() + delayMs;
+    this.cancelTimer = clock.at(this.dueAt, () => this.tick());
+  }
+
+  private tick(): void {
+    this.capacity.measure();
+    this.update();
+    this.send();
+    this.dueAt = Infinity;
+    this.schedule(reportIntervalMs);
+    if (this.quarantine !== null) return; // leave the evidence as it is
+    handOverSpaces(this.node, this.policies);
+    this.capacity.reclaimDisk();
+    if (!this.options.autoCompaction) return;
+    this.relief.run(this.node.ledGroups.filter((group) => this.capacityAlarmOf(group, this.detected) !== null));
+  }
+
+  private send(): void {
+    const { node, options } = this;
+    const { options: raft } = node.inspect(0);
+    const groups = node.hostedGroups;
+    if (this.rotation >= groups.length) this.rotation = 0;
+    const inTurn = groups.slice(this.rotation, (this.rotation += hashesPerReport));
+    const current = inTurn.map((group) => this.sample(group));
+    const payload = encodeReport({
+      process: options.process,
+      boot: node.boot,
+      uptimeMs: Math.ceil(options.clock.now() - this.startedAt),
+      logs: [...new Set([0, ...inTurn])].map((group) => {
+        const { commitIndex, stableIndex } = node.inspect(group).log;
+        return [group, this.startIndexes.get(group) ?? 0, Math.min(commitIndex, stableIndex)];
+      }),
+      alarms: this.raised,
+      hashes: this.quarantine === null ? [...this.unsent.slice(-hashesPerReport), ...current] : [],
+      leads: node.ledGroups.filter((group) => node.view(group).ready),
+      ...(node.catchUpOf(0) === "current" && this.outOfService === null && { policy: node.rules(0).stamp }),
+      rolledBack: this.livePeers.flatMap(([, { report, incarnations }]) => {
+        const boot = incarnations.repeatedBoot;
+        return boot === null ? [] : [[report.process, boot] as const];
+      }),
+    });
+    this.unsent = [];
+    const message = {
+      kind: "HealthReport",
+      group: 0,
+      term: 0,
+      from: node.id,
+      directory: raft.directory,
+      payload,
+    } as const;
+    const receivers = node.servers.filter(({ id }) => id !== node.id && this.isReportDue(id));
+    options.transport.send(receivers.map(({ id }) => ({ ...message, to: id })));
+  }
+
+  private isReportDue(peer: NodeId): boolean {
+    const { clock, transport } = this.options;
+    const isSettled = clock.now() - this.startedAt > reportTtlMs && this.node.view(0).ready;
+    if (this.peers.has(peer) || !isSettled || !transport.connected(peer)) return true;
+    // Back off: wait as long as this node had been running at the previous attempt.
+    const last = this.probedAt.get(peer) ?? this.startedAt;
+    if (clock.now() - last < Math.min(probeIntervalMs, last - this.startedAt)) return false;
+    this.probedAt.set(peer, clock.now());
+    return true;
+  }
+
+  private receive({ from, directory, payload }: HealthReport): void {
+    const { node, options } = this;
+    const report = decodeReport(payload);
+    const bound = node.inspect(0).directoryOf(from);
+    if (report === null || !this.isPeer(from) || (bound !== 0 && bound !== directory)) return;
+    const known = this.peers.get(from);
+    const incarnations = known?.directory === directory ? known.incarnations : new Incarnations();
+    const wasShort = incarnations.shortLogs.length > 0;
+    const isNew = incarnations.add(report, options.clock.now());
+    this.peers.set(from, { directory, incarnations, report, heardAt: options.clock.now() });
+    if (isNew) this.schedule(0);
+    if ((isNew || !wasShort) && incarnations.shortLogs.length > 0)
+      options.logger.log("error", rollbackOf(from).message);
+    if (isNew || report.hashes.length === 0) for (const check of this.checks.values()) check.forget(from);
+    for (const [group, index, hash] of report.hashes) {
+      if (!node.hosts(group) || index === 0) continue;
+      if (node.storeOf(group).appliedIndex === index) this.sample(group);
+      this.checkOf(group).add(from, { index, hash });
+    }
+    const [, boot] = report.rolledBack.find(([process]) => process === options.process) ?? [];
+    if (boot !== undefined) this.enterQuarantine({ alarm: rollbackOf(node.id), group: 0, boot });
+    this.update();
+  }
+
+  /** The alarms of a peer that has crashed must not block writes until its report expires. */
+  private expire(id: NodeId): void {
+    const peer = this.peers.get(id);
+    if (peer === undefined) return;
+    this.peers.set(id, { ...peer, heardAt: -Infinity });
+    this.update();
+  }
+
+  /** Recomputes the alarms and logs the changes. */
+  private update(): void {
+    const { node, options } = this;
+    const found = [...this.capacity.alarms, ...this.compareReplicas(), ...this.peerAlarms()];
+    const raised = this.quarantine === null ? found : [this.quarantine.alarm];
+    if (raised.length !== this.raised.length || without(raised, this.raised).length > 0) this.schedule(0);
+    this.raised = raised;
+    this.detected = [...raised, ...this.livePeers.flatMap(([, { report }]) => report.alarms)];
+    this.records = node.records;
+    const all = [...this.detected, ...node.records.list(manualAlarmPrefix).map(manualAlarm)];
+    const alarms = all.filter((alarm, at) => all.findIndex((other) => isSame(alarm, other)) === at);
+    for (const { kind, message } of without(alarms, this.alarms))
+      options.logger.log("error", `alarm ${kind} raised: ${message}`, { hint: "run proa doctor" });
+    for (const { kind, node: id } of without(this.alarms, alarms))
+      options.logger.log("info", `alarm ${kind} of node ${id} cleared`);
+    this.alarms = alarms.sort((a, b) => a.node - b.node);
+    this.outOfService = alarms.find((alarm) => alarm.node === node.id && stopsNode(alarm)) ?? null;
+    options.transport.isQuarantined = this.quarantine !== null;
+  }
+
+  private compareReplicas(): readonly Alarm[] {
+    const { node } = this;
+    const alarms: Alarm[] = [];
+    for (const [group, check] of this.checks) {
+      if (!node.hosts(group)) this.checks.delete(group);
+      const mismatch = node.hosts(group) ? check.mismatch(node.inspect(group).membership) : null;
+      if (mismatch === null) continue;
+      const { index, peers, majority } = mismatch;
+      const gone = peers.filter((peer) => !this.livePeers.some(([id]) => id === peer));
+      for (const peer of gone) check.forget(peer);
+      if (gone.length > 0 || majority === "self") continue;
+      const space = node.spaces.byId(group)?.name ?? "default";
+      const other = majority === null ? `node ${peers.join(" and node ")}` : "the majority";
+      const message = `the state hash of node ${node.id} differs from ${other} at index ${index} of space ${space}`;
+      if (majority === null) alarms.push({ kind: "MISMATCH", node: node.id, message });
+      else this.enterQuarantine({ alarm: { kind: "CORRUPT", node: node.id, message }, group, boot: node.boot });
+    }
+    return alarms;
+  }
+
+  private peerAlarms(): readonly Alarm[] {
+    const { node, options } = this;
+    const roles = node.ledGroups.map((group) => node.inspect(group).role);
+    return this.livePeers.flatMap(([id, { incarnations }]): readonly Alarm[] => {
+      if (incarnations.isCloned(options.clock.now()))
+        return [{ kind: "CLONE", node: id, message: `two processes run as node ${id}: its data directory was cloned` }];
+      const hasReverted = roles.some((role) => role.kind === "leader" && role.progress.get(id)?.hasReverted === true);
+      const isShort = incarnations.shortLogs.some(
+        ({ group, isRefilled }) => !isRefilled && !node.spaces.wasRemoved(group),
+      );
+      return hasReverted || isShort ? [rollbackOf(id)] : [];
+    });
+  }
+
+  private enterQuarantine(quarantine: Quarantine): void {
+    if (this.quarantine !== null) return;
+    this.quarantine = quarantine;
+    this.options.saveQuarantine(quarantine);
+  }
+
+  /** The disk or memory alarm of any member of the group, if this node leads the group. */
+  private capacityAlarmOf(group: GroupId, alarms = this.alarms): Alarm | null {
+    const { role, membership } = this.node.inspect(group);
+    if (role.kind !== "leader") return null;
+    return alarms.find((alarm) => blocksSpace(alarm, membersOf(membership))) ?? null;
+  }
+
+  private sample(group: GroupId): HashSample {
+    const store = this.node.storeOf(group);
+    const sample = { index: store.appliedIndex, hash: store.stateHash() };
+    this.checkOf(group).add(this.node.id, sample);
+    return [group, sample.index, sample.hash];
+  }
+
+  private checkOf(group: GroupId): HashCheck {
+    const check = this.checks.get(group) ?? new HashCheck(this.node.id);
+    this.checks.set(group, check);
+    return check;
+  }
+
+  private get policies(): ReadonlyMap<NodeId, number> {
+    return new Map(
+      this.livePeers.flatMap(([id, { report }]) => (report.policy === undefined ? [] : [[id, report.policy]])),
+    );
+  }
+
+  private get livePeers(): readonly (readonly [NodeId, Peer])[] {
+    const now = this.options.clock.now();
+    return [...this.peers].filter(([id, { heardAt }]) => now - heardAt < reportTtlMs && this.isPeer(id));
+  }
+
+  private isPeer(id: NodeId): boolean {
+    return id !== this.node.id && this.node.servers.some((server) => server.id === id);
+  }
+}
+
+function rollbackOf(node: NodeId): Alarm {
+  return { kind: "ROLLBACK", node, message: `the disk of node ${node} was rolled back to an older copy` };
+}
+
+function manualAlarm({ name }: { readonly name: string }): Alarm {
+  const message = "an operator activated this alarm; clear it with etcdctl alarm disarm";
+  return { kind: "NOSPACE", node: Number(name.slice(manualAlarmPrefix.length)), message };
+}
+
+function isSame(a: Alarm, b: Alarm): boolean {
+  return a.kind === b.kind && a.node === b.node;
+}
+
+function without(alarms: readonly Alarm[], others: readonly Alarm[]): readonly Alarm[] {
+  return alarms.filter((alarm) => !others.some((other) => isSame(alarm, other)));
+}

@@ -1,0 +1,63 @@
+/** The payload of a HealthReport message: JSON, so that a newer build can add fields. */
+import { type Alarm, alarmKinds } from "../../lib/alarms.ts";
+import { isRecord, parseJson } from "../../lib/json.ts";
+import type { GroupId, Index } from "../../raft/mod.ts";
+
+export type HashSample = readonly [group: GroupId, index: Index, hash: string];
+
+/** The end of a group's log at startup, and the last committed entry that is on the node's disk. */
+export type LogExtent = readonly [group: GroupId, startIndex: Index, durableIndex: Index];
+
+/** Identifies one process of a node. */
+export interface Incarnation {
+  /** Random, drawn at startup. */
+  readonly process: number;
+  readonly boot: number;
+  readonly uptimeMs: number;
+  /** The log of `default`, and those of the other groups in rotation. */
+  readonly logs: readonly LogExtent[];
+}
+
+export interface Report extends Incarnation {
+  /** The alarms that the sender raised itself. */
+  readonly alarms: readonly Alarm[];
+  readonly hashes: readonly HashSample[];
+  /** The groups that the sender leads and can serve. */
+  readonly leads: readonly GroupId[];
+  /**
+   * The revision of the access policy that the sender has applied, or 0 while authentication is disabled. Omitted by a
+   * sender that serves no requests, and by older builds.
+   */
+  readonly policy?: number;
+  /** Processes that run on an old copy of their directory, with the highest boot count seen for that directory. */
+  readonly rolledBack: readonly (readonly [process: number, boot: number])[];
+}
+
+export function encodeReport(report: Report): Uint8Array {
+  return new TextEncoder().encode(JSON.stringify(report));
+}
+
+/** Returns null for a malformed report. Alarms of unknown kinds are dropped. */
+export function decodeReport(bytes: Uint8Array): Report | null {
+  const value = parseJson(bytes);
+  return isReport(value) ? { ...value, alarms: value.alarms.filter(({ kind }) => alarmKinds.includes(kind)) } : null;
+}
+
+function isReport(value: unknown): value is Report {
+  if (!isRecord(value)) return false;
+  const every = (name: string, check: (item: unknown) => boolean): boolean =>
+    Array.isArray(value[name]) && value[name].every(check);
+  return (
+    ["process", "boot", "uptimeMs"].every((name) => typeof value[name] === "number") &&
+    ["number", "undefined"].includes(typeof value["policy"]) &&
+    every("logs", (extent) => hasTypes(extent, ["number", "number", "number"])) &&
+    every("alarms", (alarm) => isRecord(alarm) && hasTypes([alarm["node"], alarm["message"]], ["number", "string"])) &&
+    every("hashes", (sample) => hasTypes(sample, ["number", "number", "string"])) &&
+    every("leads", (group) => typeof group === "number") &&
+    every("rolledBack", (pair) => hasTypes(pair, ["number", "number"]))
+  );
+}
+
+function hasTypes(tuple: unknown, types: readonly string[]): boolean {
+  return Array.isArray(tuple) && types.every((type, at) => typeof tuple[at] === type);
+}

@@ -1,0 +1,76 @@
+/** Calls with one message each way, however their client cuts it. */
+import { expect, test } from "bun:test";
+import { defaultTimeouts } from "../../../src/net/http/limits.ts";
+import { encodeHeaders } from "../../../src/net/http2/hpack_encoder.ts";
+import { GrpcHandler } from "../../../src/net/http2/mod.ts";
+import { passDeadline } from "../http/slow_input.ts";
+import { FakeSocket } from "./fake_socket.ts";
+
+const headers = encodeHeaders([
+  { name: ":method", value: "POST" },
+  { name: ":scheme", value: "http" },
+  { name: ":path", value: "/a/echo" },
+  { name: "content-type", value: "application/grpc" },
+]);
+const message = (text: string): Uint8Array => Uint8Array.of(0, 0, 0, 0, text.length, ...Buffer.from(text));
+
+/** What the server has taken of a call whose body comes in these parts, and how it answered. */
+async function taken(...parts: readonly Uint8Array[]): Promise<readonly string[]> {
+  const seen: string[] = [];
+  const handler = new GrpcHandler({
+    methods: new Map([
+      [
+        "/a/echo",
+        {
+          kind: "unary",
+          call: (bytes, call) => {
+            seen.push(Buffer.from(bytes).toString());
+            call.respond((writer) => writer.bytes(bytes));
+            return undefined;
+          },
+        },
+      ],
+    ]),
+    messageBytesMax: 10,
+    receivingBytesMax: 1000,
+    admit: () => null,
+  });
+  const socket = new FakeSocket(handler);
+  socket.greet();
+  await socket.sent();
+  socket.send("headers", 1, 4, headers);
+  for (const [place, part] of parts.entries()) socket.send("data", 1, place === parts.length - 1 ? 1 : 0, part);
+  expect(handler.receivingBytesLeft).toBe(1000);
+  return [...seen, ...(await socket.sent())];
+}
+
+test("a message is the same in one piece, in many, and before an end of its own", async () => {
+  const whole = message("hello");
+  const answered = ["hello", "headers 1 14", "data 1 10", "headers 1 14!"];
+  const shown = (await taken(whole)).map((line) => line.replace(/^(headers 1) \d+/, "$1 14"));
+  expect(shown).toEqual(answered);
+  for (const parts of [
+    [whole, new Uint8Array(0)],
+    [whole.subarray(0, 3), whole.subarray(3)],
+  ])
+    expect((await taken(...parts))[0]).toBe("hello");
+});
+
+test("no message, two messages and one that is too long are refused", async () => {
+  for (const parts of [[new Uint8Array(0)], [Buffer.concat([message("a"), message("b")])], [message("12345678901")]]) {
+    const [first, ...more] = await taken(...parts);
+    expect(first).toMatch(/^headers 1 \d+!$/);
+    expect(more).toEqual([]);
+  }
+});
+
+test("a call whose message never begins has a deadline", async () => {
+  const methods = new Map([["/a/echo", { kind: "unary", call: () => undefined } as const]]);
+  const handler = new GrpcHandler({ methods, messageBytesMax: 10, receivingBytesMax: 1000, admit: () => null });
+  const socket = new FakeSocket(handler);
+  socket.greet();
+  socket.send("headers", 1, 4, headers);
+  socket.connection.sweep(0, defaultTimeouts);
+  passDeadline(handler.budget);
+  expect(await socket.sent()).toContain("reset 1 0");
+});

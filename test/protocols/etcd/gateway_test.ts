@@ -1,0 +1,139 @@
+/** The API of etcd as JSON over HTTP/1.1. What uses `onEtcd` holds for a real etcd, too: see REAL_ETCD_PORT in etcd_cluster.ts. */
+import { expect, test } from "bun:test";
+import { decodeMessage } from "../../../src/protocols/etcd/proto/binary.ts";
+import { jsonOfMessage } from "../../../src/protocols/etcd/proto/json.ts";
+import { ResponseHeader } from "../../../src/protocols/etcd/proto/kv_messages.ts";
+import { type EtcdClient, onEtcd, withEtcd } from "./etcd_cluster.ts";
+import { put, range } from "./kv_calls.ts";
+import { until } from "../../helpers/until.ts";
+
+/** The status of an answer and its body, without what differs between clusters. */
+async function ask({ url }: EtcdClient, path: string, body: string, init: RequestInit = {}): Promise<string> {
+  const response = await fetch(url + path, { method: "POST", ...(body !== "" && { body }), ...init });
+  const text = (await response.text()).replace(/"header":\{[^}]*\},?/, "").replace(/"[a-z]+_revision":"\d+",/g, "");
+  return `${response.status} ${text.trim()}`;
+}
+
+const refused = (status: number, code: number, message: string): string =>
+  `${status} ${JSON.stringify({ error: message, message, code })}`;
+
+test("calls take and answer JSON, with names of either form", () =>
+  onEtcd(async (client) => {
+    const foo = btoa("foo");
+    await ask(client, "/v3/kv/put", JSON.stringify({ key: foo, value: btoa("1") }));
+    const previous = `{"prev_kv":{"key":"Zm9v","version":"1","value":"MQ=="}}`;
+    expect(await ask(client, "/v3/kv/put", `{"key":"${foo}","value":"Mg==","prev_kv":true}`)).toBe(`200 ${previous}`);
+    const found = `200 {"kvs":[{"key":"Zm9v","version":"2","value":"Mg=="}],"count":"1"}`;
+    expect(await ask(client, "/v3/kv/range", `{"key":"${foo}","range_end":"Zm9w","sort_order":"DESCEND"}`)).toBe(found);
+    expect(await ask(client, "/v3/kv/range", `{"key":"${foo}","rangeEnd":"Zm9w","limit":"1"}`)).toBe(found);
+    expect(await ask(client, "/v3beta/kv/range", `{"key":"${foo}"}`)).toBe(found);
+    expect(await ask(client, "/v3/lease/timetolive", `{"ID":4242}`)).toBe(`200 {"ID":"4242","TTL":"-1"}`);
+  }));
+
+test("errors have the status of their code, and its text", () =>
+  onEtcd(async (client) => {
+    const noKey = refused(400, 3, "etcdserver: key is not provided");
+    for (const body of ["", "{}", "null", '{"key":""}']) expect(await ask(client, "/v3/kv/range", body)).toBe(noKey);
+    const future = refused(400, 11, "etcdserver: mvcc: required revision is a future revision");
+    expect(await ask(client, "/v3/kv/range", '{"key":"YQ==","revision":"999999999"}')).toBe(future);
+    const noLease = "etcdserver: requested lease not found";
+    expect(await ask(client, "/v3/lease/revoke", '{"ID":"4242"}')).toBe(refused(404, 5, noLease));
+    expect(await ask(client, "/v3/lock/lock", '{"name":"YQ==","lease":4242}')).toBe(refused(500, 2, noLease));
+    expect(await ask(client, "/v3/election/proclaim", "{}")).toBe(refused(500, 2, '"leader" field must be provided'));
+    const noRoot = refused(412, 9, "etcdserver: root user does not exist");
+    expect(await ask(client, "/v3/auth/enable", "{}")).toBe(noRoot);
+    for (const body of ["{", "nonsense", "[]", '{"key":5}', '{"key":"!"}', '{"limit":1.5}'])
+      expect(await ask(client, "/v3/kv/range", body)).toMatch(/^400 \{"error":/);
+    for (const method of ["GET", "PUT"])
+      expect(await ask(client, "/v3/kv/range", "", { method })).toBe("405 Method Not Allowed");
+    expect(await ask(client, "/v3/kv/range", "", { method: "OPTIONS" })).toBe("200 ");
+    expect(await ask(client, "/v3/kv/none", "{}")).toMatch(/^404 /);
+  }));
+
+test("streams answer a line for each message, or with an error where the first is none", () =>
+  onEtcd(async (client) => {
+    const { revision } = await put(client, "w", "1");
+    const watch = { create_request: { key: btoa("w"), start_revision: String(revision) } };
+    const leaving = new AbortController();
+    const response = await fetch(`${client.url}/v3/watch`, {
+      method: "POST",
+      body: JSON.stringify(watch),
+      signal: leaving.signal,
+    });
+    let text = "";
+    const reader = response.body?.getReader();
+    while (text.split("\n").length < 3) text += Buffer.from((await reader?.read())?.value ?? []).toString();
+    expect(text).toMatch(
+      /^\{"result":\{"header":\{.*\},"created":true\}\}\n\{"result":.*"events":\[\{"kv":\{"key":"dw=="/,
+    );
+    leaving.abort();
+    expect(await ask(client, "/v3/watch", "nonsense")).toMatch(/^[45]00 \{"error":/);
+    expect(await ask(client, "/v3/lease/keepalive", '{"ID":4242}')).toBe('200 {"result":{"ID":"4242"}}');
+  }));
+
+test("a cluster ID stays unsigned when an encoded event becomes JSON", () => {
+  const header = decodeMessage(ResponseHeader, Uint8Array.of(8, ...Array<number>(9).fill(255), 1));
+  expect(jsonOfMessage(ResponseHeader, header)).toEqual({ cluster_id: "18446744073709551615" });
+});
+
+test("a watch keeps a 64-bit ID, and is refused at a negative revision", () =>
+  onEtcd(async ({ url }) => {
+    const create = async (request: object): Promise<unknown> => {
+      const body = JSON.stringify({ create_request: { key: "YQ==", ...request } });
+      const reader = (await fetch(`${url}/v3/watch`, { method: "POST", body })).body?.getReader();
+      const first = await reader?.read();
+      await reader?.cancel();
+      return JSON.parse(Buffer.from(first?.value ?? []).toString()).result;
+    };
+    expect(await create({ watch_id: "9223372036854775807" })).toMatchObject({ watch_id: "9223372036854775807" });
+    expect(await create({ start_revision: -1 })).toMatchObject({ watch_id: "-1", canceled: true });
+  }));
+
+const lock = `{"name":"${btoa("m")}"}`;
+const queueLength = async (client: EtcdClient): Promise<number> => (await range(client, "m/", "m0")).count;
+
+/** Takes the lock, and returns the request that gives it back. */
+async function holdLock(client: EtcdClient): Promise<string> {
+  const [, key = ""] = /"key":"([^"]+)"/.exec(await ask(client, "/v3/lock/lock", lock)) ?? [];
+  return JSON.stringify({ key });
+}
+
+test("a client that leaves while it waits for a lock leaves its queue", () =>
+  onEtcd(async (client) => {
+    await holdLock(client);
+    const leaving = new AbortController();
+    const left = ask(client, "/v3/lock/lock", lock, { signal: leaving.signal }).catch(() => "left");
+    await until("both are in the queue", async () => (await queueLength(client)) === 2);
+    leaving.abort();
+    expect(await left).toBe("left");
+    await until("one is in the queue", async () => (await queueLength(client)) === 1);
+  }));
+
+test("an answer that comes late begins before that, and is whole JSON", () =>
+  withEtcd(1, async (client) => {
+    const unlock = await holdLock(client);
+    const response = await fetch(`${client.url}/v3/lock/lock`, { method: "POST", body: lock });
+    expect(await queueLength(client)).toBe(2);
+    await ask(client, "/v3/lock/unlock", unlock);
+    expect(Object.keys((await response.json()) as object)).toEqual(["header", "key"]);
+  }));
+
+test("balancers, scripts and Prometheus find what etcd has for them", () =>
+  onEtcd(async (client) => {
+    const get = (path: string): Promise<string> => ask(client, path, "", { method: "GET" });
+    expect(await get("/health")).toBe('200 {"health":"true","reason":""}');
+    expect(await get("/version")).toMatch(
+      /^200 \{"etcdserver":"3\.6\.\d+","etcdcluster":"3\.6\.0","storage":"3\.6\.0"\}$/,
+    );
+    expect(await get("/metrics")).toMatch(/^200 # HELP \w+/);
+    expect(await get("/none")).toBe("404 404 page not found");
+    expect(await ask(client, "/version", "")).toBe("405 Method Not Allowed");
+  }));
+
+test("a header for a call may come with the prefix of the gateway", () =>
+  withEtcd(1, async (client) => {
+    for (const name of ["proa-space", "Grpc-Metadata-proa-space"])
+      expect(await ask(client, "/v3/kv/range", '{"key":"YQ=="}', { headers: { [name]: "none" } })).toBe(
+        refused(404, 5, 'etcdserver: there is no space "none": proa space ls'),
+      );
+  }));

@@ -1,0 +1,137 @@
+/** Leases, locks and elections over the API of etcd. All of it holds for a real etcd, too: see REAL_ETCD_PORT in etcd_cluster.ts. */
+import { expect, test } from "bun:test";
+import {
+  CampaignRequest,
+  CampaignResponse,
+  LeaderRequest,
+  LeaderResponse,
+  LeaseGrantRequest,
+  LeaseGrantResponse,
+  LeaseKeepAliveRequest,
+  LeaseKeepAliveResponse,
+  LeaseLeasesRequest,
+  LeaseLeasesResponse,
+  LeaseRevokeRequest,
+  LeaseRevokeResponse,
+  LeaseTimeToLiveRequest,
+  LeaseTimeToLiveResponse,
+  LockRequest,
+  LockResponse,
+  ProclaimRequest,
+  ProclaimResponse,
+  ResignRequest,
+  ResignResponse,
+  UnlockRequest,
+  UnlockResponse,
+} from "../../../src/protocols/etcd/proto/cluster_messages.ts";
+import type { Id } from "../../../src/protocols/etcd/proto/schema.ts";
+import { grpcCodes } from "../../../src/net/http2/mod.ts";
+import type { EtcdClient } from "./etcd_cluster.ts";
+import { bytes, onEtcd, text } from "./etcd_cluster.ts";
+import { put, range } from "./kv_calls.ts";
+
+const grant = (client: EtcdClient, TTL: number, ID: Id = 0) =>
+  client.call("etcdserverpb.Lease/LeaseGrant", [LeaseGrantRequest, LeaseGrantResponse], { TTL, ID });
+const revoke = (client: EtcdClient, ID: Id) =>
+  client.call("etcdserverpb.Lease/LeaseRevoke", [LeaseRevokeRequest, LeaseRevokeResponse], { ID });
+const timeToLive = (client: EtcdClient, ID: Id) =>
+  client.call("etcdserverpb.Lease/LeaseTimeToLive", [LeaseTimeToLiveRequest, LeaseTimeToLiveResponse], {
+    ID,
+    keys: true,
+  });
+
+test("a lease is granted, shown with its keys, and revoked with them", () =>
+  onEtcd(async (client) => {
+    const { ID, TTL } = await grant(client, 60);
+    expect(TTL).toBe(60);
+    await put(client, "l1", "v", { lease: ID });
+    await put(client, "l2", "v", { lease: ID });
+    const shown = await timeToLive(client, ID);
+    expect([shown.ID, shown.grantedTTL, shown.keys.map(text).sort()]).toEqual([ID, 60, ["l1", "l2"]]);
+    expect(shown.TTL > 50 && shown.TTL <= 60).toBe(true);
+    const types = [LeaseLeasesRequest, LeaseLeasesResponse] as const;
+    const { leases } = await client.call("etcdserverpb.Lease/LeaseLeases", types, {});
+    expect(leases.map((lease) => lease.ID)).toContain(ID);
+    await revoke(client, ID);
+    expect(await range(client, "l1", "l3")).toMatchObject({ count: 0 });
+    await expect(revoke(client, ID)).rejects.toThrow("etcdserver: requested lease not found");
+    expect(await timeToLive(client, ID)).toMatchObject({ ID, TTL: -1, grantedTTL: 0 });
+  }));
+
+test("ids and times that clients choose are kept where they can be", () =>
+  onEtcd(async (client) => {
+    expect(await grant(client, 100, 4711)).toMatchObject({ ID: 4711, TTL: 100 });
+    await expect(grant(client, 100, 4711)).rejects.toThrow("etcdserver: lease already exists");
+    await revoke(client, 4711);
+    expect((await grant(client, 0)).TTL).toBe(2);
+    await expect(grant(client, 9_000_000_001)).rejects.toThrow("etcdserver: too large lease TTL");
+    await expect(revoke(client, 2n ** 62n)).rejects.toThrow("etcdserver: requested lease not found");
+  }));
+
+test("renewals are answered in their order, with 0 for a lease that is gone, and end with the client's side", () =>
+  onEtcd(async (client) => {
+    const { ID } = await grant(client, 30);
+    const types = [LeaseKeepAliveRequest, LeaseKeepAliveResponse] as const;
+    const stream = client.open("etcdserverpb.Lease/LeaseKeepAlive", types);
+    const unknown = 2n ** 62n + 1n;
+    for (const id of [ID, unknown, ID]) stream.send({ ID: id });
+    stream.halfClose();
+    const answers = [await stream.next(), await stream.next(), await stream.next()];
+    expect(answers.map((answer) => [answer.ID, answer.TTL])).toEqual([
+      [ID, 30],
+      [unknown, 0],
+      [ID, 30],
+    ]);
+    expect(await stream.ended()).toBeNull();
+  }));
+
+test("a lock has one holder, and goes to the next when that is gone", () =>
+  onEtcd(async (client) => {
+    const types = [LockRequest, LockResponse] as const;
+    const lock = async () =>
+      client.call("v3lockpb.Lock/Lock", types, { name: bytes("m"), lease: (await grant(client, 60)).ID });
+    const first = await lock();
+    expect(text(first.key)).toMatch(/^m\/[0-9a-f]+$/);
+    let isHeld = false;
+    const second = lock().then((answer) => {
+      isHeld = true;
+      return answer;
+    });
+    while ((await range(client, "m/", "m0")).count < 2);
+    expect(isHeld).toBe(false);
+    const unknown = client.call("v3lockpb.Lock/Lock", types, { name: bytes("m"), lease: 4242 });
+    const error = await unknown.then(
+      () => null,
+      (thrown: unknown) => thrown,
+    );
+    expect(error).toMatchObject({ code: grpcCodes.unknown, message: "etcdserver: requested lease not found" });
+    await client.call("v3lockpb.Lock/Unlock", [UnlockRequest, UnlockResponse], { key: first.key });
+    expect(text((await second).key)).not.toBe(text(first.key));
+  }));
+
+test("an election has one leader, which proclaims and resigns", () =>
+  onEtcd(async (client) => {
+    const name = bytes("boss");
+    const leader = () => client.call("v3electionpb.Election/Leader", [LeaderRequest, LeaderResponse], { name });
+    const campaign = async (value: string) =>
+      client.call("v3electionpb.Election/Campaign", [CampaignRequest, CampaignResponse], {
+        ...{ name, lease: (await grant(client, 60)).ID, value: bytes(value) },
+      });
+    await expect(leader()).rejects.toThrow("election: no leader");
+    const observed = client.open("v3electionpb.Election/Observe", [LeaderRequest, LeaderResponse]);
+    observed.send({ name });
+    const first = await campaign("ada");
+    const second = campaign("ben");
+    expect(text((await observed.next()).kv?.value)).toBe("ada");
+    const types = [ProclaimRequest, ProclaimResponse] as const;
+    await client.call("v3electionpb.Election/Proclaim", types, { leader: first.leader, value: bytes("ada again") });
+    expect(text((await observed.next()).kv?.value)).toBe("ada again");
+    expect(text((await leader()).kv?.value)).toBe("ada again");
+    await client.call("v3electionpb.Election/Resign", [ResignRequest, ResignResponse], { leader: first.leader });
+    await second;
+    expect(text((await observed.next()).kv?.value)).toBe("ben");
+    await expect(
+      client.call("v3electionpb.Election/Proclaim", types, { leader: first.leader, value: bytes("late") }),
+    ).rejects.toThrow("election: not leader");
+    observed.cancel();
+  }));

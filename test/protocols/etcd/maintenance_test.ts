@@ -1,0 +1,105 @@
+/** The Maintenance and Cluster services of etcd. What uses `onEtcd` holds for a real etcd, too: see REAL_ETCD_PORT in etcd_cluster.ts. */
+import { expect, test } from "bun:test";
+import {
+  HashKVRequest,
+  HashKVResponse,
+  MemberAddRequest,
+  MemberAddResponse,
+  MemberListRequest,
+  MemberListResponse,
+  MemberPromoteRequest,
+  MemberPromoteResponse,
+  MemberRemoveRequest,
+  MemberRemoveResponse,
+  MoveLeaderRequest,
+  MoveLeaderResponse,
+  StatusRequest,
+  StatusResponse,
+} from "../../../src/protocols/etcd/proto/cluster_messages.ts";
+import { type EtcdClient, onEtcd, withEtcd } from "./etcd_cluster.ts";
+import { put, range } from "./kv_calls.ts";
+import { post } from "./more_calls.ts";
+
+const list = (client: EtcdClient) =>
+  client.call("etcdserverpb.Cluster/MemberList", [MemberListRequest, MemberListResponse], {});
+
+test("a node tells of itself, and digests what it holds at a revision", () =>
+  onEtcd(async (client) => {
+    const { revision } = await put(client, "a", "1");
+    const status = await client.call("etcdserverpb.Maintenance/Status", [StatusRequest, StatusResponse], {});
+    const [member] = (await list(client)).members;
+    expect(status).toMatchObject({ leader: member?.ID, isLearner: false, errors: [] });
+    expect(status.header).toMatchObject({ revision, member_id: member?.ID });
+    const hash = async (at: number) =>
+      client.call("etcdserverpb.Maintenance/HashKV", [HashKVRequest, HashKVResponse], { revision: at });
+    const before = (await hash(0)).hash;
+    await put(client, "a", "2");
+    expect([(await hash(revision)).hash, (await hash(0)).hash === before]).toEqual([before, false]);
+    expect((await hash(-1)).header?.revision).toBe(revision + 1);
+    await expect(hash(revision + 9)).rejects.toThrow("etcdserver: mvcc: required revision is a future revision");
+  }));
+
+test("members that there are not can neither lead, be removed nor be promoted", () =>
+  onEtcd(async (client) => {
+    const [member] = (await list(client)).members;
+    const move = (targetID: number | bigint) =>
+      client.call("etcdserverpb.Maintenance/MoveLeader", [MoveLeaderRequest, MoveLeaderResponse], { targetID });
+    await move(member?.ID ?? 0);
+    await expect(move(99)).rejects.toThrow("etcdserver: bad leader transferee");
+    const removal = [MemberRemoveRequest, MemberRemoveResponse] as const;
+    const promotion = [MemberPromoteRequest, MemberPromoteResponse] as const;
+    for (const ID of [0, 99, 2n ** 62n]) {
+      const missing = "etcdserver: member not found";
+      await expect(client.call("etcdserverpb.Cluster/MemberRemove", removal, { ID })).rejects.toThrow(missing);
+      await expect(client.call("etcdserverpb.Cluster/MemberPromote", promotion, { ID })).rejects.toThrow(missing);
+    }
+    const promoted = client.call("etcdserverpb.Cluster/MemberPromote", promotion, { ID: member?.ID ?? 0 });
+    await expect(promoted).rejects.toThrow("etcdserver: can only promote a learner member");
+    const types = [MemberAddRequest, MemberAddResponse] as const;
+    for (const url of ["nonsense", "http://127.0.0.1", "ftp://127.0.0.1:1", "http://127.0.0.1:1/path"])
+      await expect(client.call("etcdserverpb.Cluster/MemberAdd", types, { peerURLs: [url] })).rejects.toThrow(
+        "etcdserver: given member URLs are invalid",
+      );
+    await expect(
+      client.call("etcdserverpb.Cluster/MemberAdd", types, { peerURLs: member?.peerURLs ?? [], isLearner: true }),
+    ).rejects.toThrow("etcdserver: Peer URLs already exists");
+  }));
+
+test("a learner has no name before it is started, and can be removed once", () =>
+  onEtcd(async (client) => {
+    const request = { peerURLs: ["http://127.0.0.1:7777"], isLearner: true };
+    const { member } = await client.call(
+      "etcdserverpb.Cluster/MemberAdd",
+      [MemberAddRequest, MemberAddResponse],
+      request,
+    );
+    expect(member).toMatchObject({ name: "", peerURLs: request.peerURLs, clientURLs: [], isLearner: true });
+    const ID = member?.ID ?? 0;
+    await expect(
+      client.call("etcdserverpb.Cluster/MemberPromote", [MemberPromoteRequest, MemberPromoteResponse], { ID }),
+    ).rejects.toThrow("etcdserver: can only promote a learner member which is in sync with leader");
+    const remove = () =>
+      client.call("etcdserverpb.Cluster/MemberRemove", [MemberRemoveRequest, MemberRemoveResponse], { ID });
+    expect((await remove()).members).toHaveLength(1);
+    await expect(remove()).rejects.toThrow("etcdserver: member not found");
+  }));
+
+test("a compaction does not change the hash response for its revision on any node", () =>
+  withEtcd(3, async (client, { clients }) => {
+    const hashOf = async (node: EtcdClient, revision: number) => {
+      await range(node, "a");
+      const types = [HashKVRequest, HashKVResponse] as const;
+      const { hash, compact_revision } = await node.call("etcdserverpb.Maintenance/HashKV", types, { revision });
+      return { hash, compact_revision };
+    };
+    let previous = -1;
+    for (const value of ["1", "2", "3"]) {
+      const { revision } = await put(client, "a", value);
+      const before = await hashOf(client, revision);
+      expect(before.compact_revision).toBe(previous);
+      await post(client, "kv/compaction", { revision });
+      for (const node of clients) expect(await hashOf(node, revision)).toEqual(before);
+      expect(await hashOf(client, 0)).toEqual({ ...before, compact_revision: revision });
+      previous = revision;
+    }
+  }));

@@ -1,0 +1,206 @@
+/** Flow control of the requests of streaming calls, over gRPC and the JSON gateway. */
+import { expect, test } from "bun:test";
+import { RequestBody } from "../../../src/net/http/body.ts";
+import { PlainClient } from "../../../src/net/http/client_connection.ts";
+import { InputBudget } from "../../../src/net/http/input_budget.ts";
+import { encodeHeaders } from "../../../src/net/http2/hpack_encoder.ts";
+import { GrpcHandler } from "../../../src/net/http2/mod.ts";
+import { Clients } from "../../../src/protocols/etcd/clients.ts";
+import type { EtcdContext } from "../../../src/protocols/etcd/context.ts";
+import { FeatureLevel } from "../../../src/protocols/etcd/feature_level.ts";
+import { JsonStream } from "../../../src/protocols/etcd/json_stream.ts";
+import { KeepAlive } from "../../../src/protocols/etcd/keep_alive.ts";
+import { LeaseKeepAliveRequest, LeaseKeepAliveResponse } from "../../../src/protocols/etcd/proto/cluster_messages.ts";
+import { grpcMethodOf, openObserved, type Sink, streaming, type StreamRpc } from "../../../src/protocols/etcd/rpc.ts";
+import { etcdSettings } from "../../../src/protocols/etcd/settings.ts";
+import { watchService } from "../../../src/protocols/etcd/watch_service.ts";
+import { until, withCluster } from "../../service/service_cluster.ts";
+import { enableUsers } from "../../service/users.ts";
+import { passDeadline, SlowWork } from "../../net/http/slow_input.ts";
+import { FakeSocket } from "../../net/http2/fake_socket.ts";
+import { createRequest } from "./more_calls.ts";
+
+const context = {
+  settings: etcdSettings(undefined),
+  service: { limits: { unreadBytesMax: 10 } },
+  ofStream: () => context,
+} as unknown as EtcdContext;
+const ignore = (): void => undefined;
+const nextTurn = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
+
+/** A call that two owners pause while it opens, and that records its callbacks. */
+function pausedCall(): { readonly rpc: StreamRpc; readonly seen: string[]; readonly resume: () => Promise<void> } {
+  const seen: string[] = [];
+  const sinks: Sink<never>[] = [];
+  const inner = streaming(["/a/b"], LeaseKeepAliveRequest, LeaseKeepAliveResponse, (_, sink) => {
+    sinks.push(sink);
+    sink.pause();
+    sink.pause();
+    return {
+      message: ({ ID }) => seen.push(`message ${ID}`),
+      ended: () => seen.push("ended"),
+      cancelled: () => seen.push("cancelled"),
+    };
+  });
+  const rpc: StreamRpc = { ...inner, open: (call, sink) => openObserved(inner, [call, sink], () => undefined) };
+  const resume = (): Promise<void> => {
+    sinks[0]?.resume();
+    return nextTurn();
+  };
+  return { rpc, seen, resume };
+}
+
+function openGrpc(rpc: StreamRpc): { readonly socket: FakeSocket; readonly handler: GrpcHandler } {
+  const methods = new Map([[rpc.path, grpcMethodOf(rpc, () => context)]]);
+  const handler = new GrpcHandler({ methods, messageBytesMax: 10, receivingBytesMax: 1000, admit: () => null });
+  const socket = new FakeSocket(handler);
+  socket.greet();
+  const fields = { ":method": "POST", ":scheme": "http", ":path": rpc.path, "content-type": "application/grpc" };
+  socket.send("headers", 1, 4, encodeHeaders(Object.entries(fields).map(([name, value]) => ({ name, value }))));
+  return { socket, handler };
+}
+
+function openJson(rpc: StreamRpc) {
+  const budget = new InputBudget(1000);
+  const body = new RequestBody(Infinity, { wanted: ignore, pause: ignore, resume: ignore });
+  const stream = new JsonStream(rpc, { body, client: new PlainClient(() => "127.0.0.1") }, budget);
+  return { stream, budget, body, running: stream.run({ context, metadata: () => null }) };
+}
+
+const twoMessages = Uint8Array.of(0, 0, 0, 0, 2, 8, 1, 0, 0, 0, 0, 2, 8, 2);
+
+test("a paused gRPC stream delivers its input after the last resume, and charges it until then", async () => {
+  const { rpc, seen, resume } = pausedCall();
+  const { socket, handler } = openGrpc(rpc);
+  socket.send("data", 1, 1, twoMessages);
+  await resume();
+  expect([seen, handler.receivingBytesLeft]).toEqual([[], 1000 - twoMessages.length]);
+  await resume();
+  await until(() => seen.includes("ended"));
+  expect([seen, handler.receivingBytesLeft]).toEqual([["message 1", "message 2", "ended"], 1000]);
+});
+
+test("a paused gRPC stream reports a cancellation and drops its input", async () => {
+  const { rpc, seen, resume } = pausedCall();
+  const { socket, handler } = openGrpc(rpc);
+  socket.send("data", 1, 0, twoMessages);
+  socket.send("reset", 1, 0, Uint8Array.of(0, 0, 0, 8));
+  await resume();
+  await resume();
+  expect([seen, handler.receivingBytesLeft]).toEqual([["cancelled"], 1000]);
+});
+
+test("a paused JSON stream delivers its input after the last resume, and charges it until then", async () => {
+  const { rpc, seen, resume } = pausedCall();
+  const { running, budget, body } = openJson(rpc);
+  body.push(Buffer.from('{"ID":1}{"ID":2}'), true);
+  await nextTurn();
+  await resume();
+  expect([seen, budget.bytesLeft]).toEqual([[], 1000 - 16]);
+  await resume();
+  await running;
+  expect([seen, budget.bytesLeft]).toEqual([["message 1", "message 2", "ended"], 1000]);
+});
+
+/** A call that runs `handle` for each request. */
+function callThat(handle: (sink: Sink<{ readonly TTL: number }>) => void, path = "/a/b"): StreamRpc {
+  return streaming([path], LeaseKeepAliveRequest, LeaseKeepAliveResponse, (_, sink) => ({
+    message: () => handle(sink),
+    ended: ignore,
+    cancelled: ignore,
+  }));
+}
+
+const emptyMessages = (count: number): Uint8Array => new Uint8Array(5 * count);
+
+test("a flood of messages yields to the event loop, over gRPC and JSON", async () => {
+  const overGrpc = new SlowWork();
+  openGrpc(callThat(overGrpc.run)).socket.send("data", 1, 0, emptyMessages(SlowWork.count));
+  await overGrpc.expectYields();
+  const overJson = new SlowWork();
+  openJson(callThat(overJson.run)).body.push(Buffer.from("{}".repeat(SlowWork.count)), true);
+  await overJson.expectYields();
+});
+
+test("a gRPC stream with a backlog takes its next request only after the client has read", async () => {
+  let handled = 0;
+  const { socket } = openGrpc(
+    callThat((sink) => {
+      handled++;
+      sink.sendEncoded?.((writer) => writer.bytes(new Uint8Array(2 << 20)));
+    }),
+  );
+  socket.send("data", 1, 0, emptyMessages(3));
+  await socket.sent();
+  expect(handled).toBe(1);
+  for (const stream of [0, 1]) socket.send("windowUpdate", stream, 0, Uint8Array.of(1, 0, 0, 0));
+  await until(() => handled === 3);
+});
+
+test("an incomplete message of a stream has a deadline, and an idle stream has none", async () => {
+  const { socket, handler } = openGrpc(callThat(ignore));
+  socket.send("data", 1, 0, emptyMessages(1));
+  await socket.sent();
+  passDeadline(handler.budget);
+  expect(await socket.sent()).toEqual([]);
+  socket.send("data", 1, 0, Uint8Array.of(0, 0));
+  passDeadline(handler.budget);
+  expect(await socket.sent()).toContain("reset 1 0");
+
+  let handled = 0;
+  const { running, budget, body } = openJson(callThat(() => handled++));
+  for (const [at, text] of ["{}\r\n", '{} {"ID":'].entries()) {
+    body.push(Buffer.from(text), false);
+    await until(() => handled > at);
+    await nextTurn();
+    passDeadline(budget);
+  }
+  expect(await running.catch(String)).toContain("request timed out");
+  expect(budget.bytesLeft).toBe(1000);
+});
+
+test("the unread responses of a JSON stream give way to other input", async () => {
+  const { stream, budget, body } = openJson(callThat((sink) => sink.send({ TTL: 1 })));
+  body.push(Buffer.from("{}{}"), false);
+  await until(() => budget.bytesLeft === 750);
+  budget.hold({ client: stream.client, drop: ignore }, 800, "incomplete");
+  expect(await new Response(stream.body).json()).toMatchObject({ error: { code: 8 } });
+});
+
+test("a call with one request ignores further requests, and ends when its client lags far behind", async () => {
+  const sinks: Sink<{ readonly TTL: number }>[] = [];
+  const { stream, running, body } = openJson(callThat((sink) => sinks.push(sink), "/a/Observe"));
+  body.push(Buffer.from("{}{}{}"), true);
+  await running;
+  expect(sinks.length).toBe(1);
+  for (let i = 0; i < 5; i++) sinks[0]?.send({ TTL: 1 });
+  expect((await new Response(stream.body).text()).match(/result|error/g)).toEqual(["result", "error"]);
+});
+
+test("a watch stream checks one request at a time, and a keep-alive stream pauses above its limit", () =>
+  withCluster(1, async (cluster) => {
+    await enableUsers(cluster);
+    const service = cluster.one.service.context;
+    const clients = new Clients(service, { settings: context.settings, level: new FeatureLevel(service) });
+    const metadata = (): null => null;
+    const anonymous = clients.contextOf({ client: new PlainClient(() => "127.0.0.1"), metadata });
+    const seen: string[] = [];
+    const sink: Sink<unknown> = {
+      send: () => seen.push("send"),
+      end: () => seen.push("end"),
+      pause: () => seen.push("pause"),
+      resume: () => seen.push("resume"),
+      unreadBytes: 0,
+    };
+    const watches = (watchService()[0] as StreamRpc).open({ context: anonymous, metadata }, sink);
+    watches.message({ ...createRequest({ key: Uint8Array.of(1) }) });
+    await until(() => seen.length === 3);
+    watches.cancelled();
+    expect(seen.splice(0)).toEqual(["pause", "send", "resume"]);
+    const renewals = new KeepAlive(anonymous, sink);
+    for (let i = 1; i < 65_536; i++) renewals.message({ ID: 1 });
+    expect(seen).toEqual([]);
+    renewals.message({ ID: 1 });
+    await until(() => seen.length === 3);
+    expect(seen).toEqual(["pause", "resume", "end"]);
+  }));

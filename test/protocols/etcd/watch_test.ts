@@ -1,0 +1,231 @@
+/** Watches over the API of etcd. What uses `onEtcd` holds for a real etcd, too: see REAL_ETCD_PORT in etcd_cluster.ts. */
+import { expect, test } from "bun:test";
+import {
+  CompactionRequest,
+  CompactionResponse,
+  type WatchCreateRequest,
+  WatchRequest,
+  WatchResponse,
+} from "../../../src/protocols/etcd/proto/kv_messages.ts";
+import { all, bytes, type EtcdClient, type EtcdStream, onEtcd, text, withEtcd } from "./etcd_cluster.ts";
+import { put, remove, range } from "./kv_calls.ts";
+import { until } from "../../service/service_cluster.ts";
+
+type Stream = EtcdStream<(typeof WatchRequest)["fields"], (typeof WatchResponse)["fields"]>;
+
+const watches = (client: EtcdClient): Stream => client.open("etcdserverpb.Watch/Watch", [WatchRequest, WatchResponse]);
+
+const wanted: WatchCreateRequest = {
+  ...{ key: all, range_end: all, start_revision: 0, progress_notify: false, filters: [], prev_kv: false, watch_id: 0 },
+  fragment: false,
+};
+
+function watch(stream: Stream, request: Partial<WatchCreateRequest> = {}): void {
+  stream.send({ create_request: { ...wanted, ...request } });
+}
+
+/** The next answer: `0 created`, or the events as `0 PUT a=1`. */
+async function next(stream: Stream): Promise<string> {
+  const { watch_id: id, created, canceled, events, compact_revision: compacted } = await stream.next();
+  const shown = events.map(({ type, kv, prev_kv }) => {
+    const before = prev_kv === null ? "" : ` (was ${text(prev_kv.value)})`;
+    return `${type === 0 ? `PUT ${text(kv?.key)}=${text(kv?.value)}` : `DELETE ${text(kv?.key)}`}${before}`;
+  });
+  const compaction = compacted === 0 ? [] : ["compacted"];
+  return [id, ...(created ? ["created"] : []), ...(canceled ? ["canceled"] : []), ...compaction, ...shown].join(" ");
+}
+
+test("watches are created in order, and bring each change once", () =>
+  onEtcd(async (client) => {
+    const stream = watches(client);
+    watch(stream, { key: bytes("a"), range_end: bytes("b"), prev_kv: true });
+    watch(stream, { key: bytes("b"), range_end: new Uint8Array(0), watch_id: 7 });
+    expect([await next(stream), await next(stream)]).toEqual(["0 created", "7 created"]);
+    await put(client, "a1", "1");
+    expect(await next(stream)).toBe("0 PUT a1=1");
+    await put(client, "b", "2");
+    expect(await next(stream)).toBe("7 PUT b=2");
+    await put(client, "b1", "nobody watches it");
+    await put(client, "a1", "3");
+    expect(await next(stream)).toBe("0 PUT a1=3 (was 1)");
+    await remove(client, "a1");
+    expect(await next(stream)).toBe("0 DELETE a1 (was 3)");
+    stream.send({ cancel_request: { watch_id: 7 } });
+    expect(await next(stream)).toBe("7 canceled");
+    watch(stream, { watch_id: 0 });
+    expect(await next(stream)).toBe("1 created");
+    stream.cancel();
+  }));
+
+test("a watch begins in the past or in the future, and goes on after its client has closed its side", () =>
+  onEtcd(async (client) => {
+    const { revision } = await put(client, "h", "1");
+    await put(client, "h", "2");
+    const stream = watches(client);
+    watch(stream, { start_revision: revision, filters: [1] });
+    watch(stream, { start_revision: revision + 4 });
+    stream.halfClose();
+    const seen: string[] = [];
+    while (!/h=2/.test(seen.join()) || !seen.includes("1 created")) seen.push(await next(stream));
+    expect(seen.filter((line) => line.endsWith("created"))).toEqual(["0 created", "1 created"]);
+    expect(seen.join(" ")).toMatch(/0 PUT h=1.*PUT h=2/);
+    await remove(client, "h");
+    await put(client, "h", "3");
+    await put(client, "h", "4");
+    const later = [await next(stream), await next(stream), await next(stream)].sort();
+    expect(later).toEqual(["0 PUT h=3", "0 PUT h=4", "1 PUT h=4"]);
+  }));
+
+test("a watch of what is compacted is cancelled, and says from where on there is something", () =>
+  onEtcd(async (client) => {
+    const { revision } = await put(client, "c", "1");
+    const second = await put(client, "c", "2");
+    await put(client, "c", "3");
+    await client.call("etcdserverpb.KV/Compact", [CompactionRequest, CompactionResponse], {
+      revision: second.revision,
+    });
+    const stream = watches(client);
+    watch(stream, { key: bytes("c"), range_end: new Uint8Array(0), start_revision: revision });
+    expect([await next(stream), await next(stream)]).toEqual(["0 created", "0 canceled compacted"]);
+    watch(stream, { key: bytes("c"), range_end: new Uint8Array(0), start_revision: second.revision });
+    expect(await next(stream)).toBe("1 created");
+    const rest = await next(stream);
+    expect(rest === "1 PUT c=2 PUT c=3" ? rest : `${rest} ${await next(stream)}`).toMatch(/^1 PUT c=2 (1 )?PUT c=3$/);
+    stream.cancel();
+  }));
+
+test("progress is told once all watches of the stream have seen everything", () =>
+  withEtcd(3, async (client, { clients }) => {
+    const stream = watches(client);
+    watch(stream, { key: bytes("x"), range_end: new Uint8Array(0) });
+    await next(stream);
+    const { revision } = await put(client, "y", "1");
+    for (let at = 0; at < revision;) {
+      stream.send({ progress_request: {} });
+      const { watch_id, header, events } = await stream.next();
+      expect([watch_id, events]).toEqual([-1, []]);
+      at = header?.revision ?? 0;
+    }
+    expect(clients.length).toBe(3);
+  }));
+
+test(
+  "all events of a revision come in one answer, or in marked fragments",
+  () =>
+    withEtcd(1, async (client, { cluster }) => {
+      const value = "v".repeat(600_000);
+      for (const key of ["a", "b", "c", "d"]) await put(client, key, value);
+      const stream = watches(client);
+      watch(stream, { prev_kv: true });
+      watch(stream, { prev_kv: true, fragment: true });
+      await next(stream);
+      await next(stream);
+      await remove(client, "a", "z");
+      const answers = [await stream.next()];
+      while (answers.flatMap(({ events }) => events).length < 8) answers.push(await stream.next());
+      const parts = (id: number): string[] =>
+        answers.filter(({ watch_id }) => watch_id === id).map(({ events, fragment }) => `${events.length} ${fragment}`);
+      expect(parts(0)).toEqual(["4 false"]);
+      expect(parts(1).length).toBeGreaterThan(1);
+      expect(parts(1).at(-1)).toMatch(/false$/);
+      client.close();
+      await until(() => cluster.one.service.context.watches.count === 0);
+    }),
+  60_000,
+);
+
+const compact = (client: EtcdClient, revision: number): Promise<unknown> =>
+  client.call("etcdserverpb.KV/Compact", [CompactionRequest, CompactionResponse], { revision });
+
+test("a watch from the compacted revision receives its deletes", () =>
+  withEtcd(3, async (client) => {
+    await put(client, "a", "1");
+    await remove(client, "a");
+    await put(client, "b", "2");
+    await compact(client, 3);
+    const stream = watches(client);
+    watch(stream, { start_revision: 3, prev_kv: true });
+    expect([await next(stream), await next(stream)]).toEqual(["0 created", "0 DELETE a PUT b=2"]);
+    watch(stream, { start_revision: 1 });
+    await next(stream);
+    expect(await stream.next()).toMatchObject({ canceled: true, compact_revision: 3 });
+  }));
+
+test("a synced watch survives a compaction that its node applies together with the changes", () =>
+  withEtcd(3, async (client, { cluster, clients }) => {
+    await until(() => cluster.nodes.every(({ node }) => node.records.list("etcd/").length === 3));
+    const stream = watches(client);
+    watch(stream, { key: bytes("a"), range_end: bytes("b") });
+    watch(stream, { key: bytes("idle"), range_end: bytes("") });
+    await next(stream);
+    await next(stream);
+    const leader = clients[(await cluster.leader()).id - 1] ?? client;
+    cluster.isolate(clients.indexOf(client) + 1);
+    for (const key of ["a1", "a2", "x", "y"]) await put(leader, key, "1");
+    await compact(leader, 5);
+    cluster.network.heal();
+    await range(client, "a");
+    stream.send({ progress_request: {} });
+    const seen: string[] = [];
+    while (seen.at(-1) !== "-1" && !seen.join().includes("canceled")) seen.push(await next(stream));
+    expect(seen.join(" ")).toMatch(/^0 PUT a1=1 (0 )?PUT a2=1 -1$/);
+    await put(client, "idle", "1");
+    expect(await next(stream)).toBe("1 PUT idle=1");
+  }));
+
+test("progress is periodic, and never below the start revision", () =>
+  withEtcd(
+    1,
+    async (client) => {
+      const stream = watches(client);
+      watch(stream, { start_revision: 3, progress_notify: true });
+      watch(stream, { key: bytes("idle"), range_end: bytes(""), progress_notify: true });
+      stream.send({ progress_request: {} });
+      expect([await next(stream), await next(stream), await next(stream), await next(stream)]).toEqual([
+        "0 created",
+        "1 created",
+        "1",
+        "1",
+      ]);
+    },
+    { watchProgressMs: 100 },
+  ));
+
+test("under load, progress follows every earlier event and no later one", () =>
+  withEtcd(3, async (client) => {
+    const stream = watches(client);
+    const value = "v".repeat(20_000); // Enough to fill the flow-control window, so that events are queued.
+    const received = Array.from({ length: 8 }, () => 1);
+    received.forEach(() => watch(stream, { start_revision: 1 }));
+    await Promise.all(
+      Array.from({ length: 30 }, async () => {
+        for (let count = 0; count < 8; count++) {
+          await put(client, "k", value);
+          stream.send({ progress_request: {} });
+        }
+      }),
+    );
+    for (let progress = 0; progress < 241;) {
+      const { watch_id: id, events, header } = await stream.next();
+      for (const { kv } of events) expect(kv?.mod_revision).toBe((received[id] = (received[id] ?? 0) + 1));
+      if (id === -1) expect([...new Set(received)]).toEqual([(progress = header?.revision ?? 0)]);
+    }
+  }));
+
+test("the history arrives in one response of at most 1,000 revisions", () =>
+  withEtcd(1, async (client) => {
+    await Promise.all(Array.from({ length: 1010 }, () => put(client, "k", "v".repeat(3000))));
+    const stream = watches(client);
+    watch(stream, { start_revision: 1 });
+    await next(stream);
+    expect([(await stream.next()).events.length, (await stream.next()).events.length]).toEqual([1000, 10]);
+  }));
+
+test("12,000 watches receive a change", () =>
+  withEtcd(1, async (client) => {
+    const stream = watches(client);
+    for (let id = 0; id < 12_000; id++) watch(stream);
+    for (let id = 0; id < 12_000; id++) await stream.next();
+    await put(client, "k", "1");
+    for (let id = 0; id < 12_000; id++) expect(await next(stream)).toBe(`${id} PUT k=1`);
+  }));

@@ -1,0 +1,58 @@
+/** Backups of a cluster with spaces and users over HTTP, and their file format. */
+import { expect, test } from "bun:test";
+import { CorruptError } from "../../../src/lib/errors.ts";
+import { BackupFile, type FileBytes, SavedSnapshot } from "../../../src/storage/mod.ts";
+import { withCluster } from "../../service/service_cluster.ts";
+import { basic, enableUsers, send } from "../../service/users.ts";
+
+function fileOf(bytes: Uint8Array): FileBytes {
+  return {
+    size: bytes.length,
+    read({ position, length }) {
+      if (position < 0 || position + length > bytes.length) throw new CorruptError("truncated");
+      return bytes.slice(position, position + length);
+    },
+    close: () => undefined,
+  };
+}
+
+test("GET /v1/snapshot holds every space, wherever it is hosted, and names those without a quorum", async () => {
+  await withCluster(3, async (cluster) => {
+    const { url } = cluster.one;
+    await cluster.leader();
+    for (const body of [{ name: "far", voters: [2, 3] }, { name: "near" }]) {
+      await send(url, "POST /v1/spaces", { body });
+      while ((await send(url, `PUT /v1/spaces/${body.name}/kv/k`, { body: "v" })).status >= 500);
+    }
+    await enableUsers(cluster);
+    const download = async (path: string, headers = {}) => {
+      const response = await fetch(url + path, { headers: { ...basic("root"), ...headers } });
+      const bytes = new Uint8Array(await response.arrayBuffer());
+      const backup = new BackupFile(fileOf(bytes));
+      backup.verify();
+      const keys = Object.fromEntries([...backup.others].map(([name, { facts }]) => [name, facts.keys]));
+      return { bytes, backup, contents: [keys, response.headers.get("x-proa-missing-spaces")] };
+    };
+
+    const { bytes, backup, contents } = await download("/v1/snapshot");
+    expect(contents).toEqual([{ far: 1, near: 1 }, null]);
+    expect(backup.main.facts).toMatchObject({ space: "default", otherSpaces: 2, users: 4 });
+    expect(bytes.length % 512).toBe(32); // as etcdctl requires
+    expect(new SavedSnapshot(fileOf(bytes)).verify()).toBe(backup.main.verify()); // the reader of older builds
+    for (let at = bytes.length - 1; at >= 0; at -= at > bytes.length - 60 ? 1 : 7) {
+      const flipped = bytes.map((byte, position) => (position === at ? byte ^ 1 : byte));
+      expect(() => new BackupFile(fileOf(flipped)).verify()).toThrow(CorruptError);
+    }
+
+    expect((await download("/v1/spaces/default/snapshot")).contents).toEqual([{}, null]);
+    const timeout = { "x-proa-timeout-ms": "2000" };
+    expect((await download("/v1/snapshot?consistency=stale", timeout)).contents).toEqual([{}, "far,near"]);
+
+    cluster.isolate(3);
+    while ((await send(url, "PUT /v1/spaces/near/kv/k", { body: "v", headers: basic("root") })).status >= 500);
+    const partial = await download("/v1/snapshot", timeout);
+    expect(partial.contents).toEqual([{ near: 1 }, "far"]);
+    expect(partial.backup.missing.map(({ space }) => space)).toEqual(["far"]);
+    expect((await download("/v1/snapshot?consistency=stale")).contents).toEqual([{ far: 1, near: 1 }, null]);
+  });
+}, 30_000);

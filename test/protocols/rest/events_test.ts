@@ -1,0 +1,129 @@
+/** `GET /v1/events` on real nodes: what is kept, what happens, what was missed. */
+import { expect, test } from "bun:test";
+import { type ServerEvent, readServerEvents } from "../../../src/client/http/server_events.ts";
+import { defaultServiceLimits } from "../../../src/service/limits.ts";
+import { EventStreams } from "../../../src/service/cluster/event_streams.ts";
+import type { EventKind } from "../../../src/events/mod.ts";
+import { isRecord } from "../../../src/lib/json.ts";
+import { sampleOf } from "../../events/samples.ts";
+import { VirtualClock } from "../../helpers/virtual_clock.ts";
+import { errorOf, withCluster } from "../../service/service_cluster.ts";
+import type { ClusterNode } from "../../service/service_cluster.ts";
+
+/** Reads a stream until `isLast`, or its end. */
+async function read(
+  url: string,
+  headers: HeadersInit,
+  isLast: (event: ServerEvent) => boolean,
+): Promise<ServerEvent[]> {
+  const controller = new AbortController();
+  const response = await fetch(url, { headers, signal: controller.signal });
+  expect([response.status, response.headers.get("content-type")]).toEqual([200, "text/event-stream"]);
+  const seen: ServerEvent[] = [];
+  const reading = readServerEvents(response.body ?? new ReadableStream(), (event) => {
+    seen.push(event);
+    if (isLast(event)) controller.abort();
+  });
+  await reading.catch((error: unknown) => {
+    if (!controller.signal.aborted) throw error;
+  });
+  return seen;
+}
+
+function field(event: ServerEvent | undefined, name: string): unknown {
+  const value: unknown = JSON.parse(event?.data ?? "null");
+  return isRecord(value) ? value[name] : undefined;
+}
+
+const never = (): boolean => false;
+
+async function put({ url }: ClusterNode, key: string): Promise<void> {
+  expect((await fetch(`${url}/v1/kv/${key}`, { method: "PUT", body: "1" })).status).toBe(200);
+}
+
+test("a node tells what it keeps, then what happens, and goes on where a client was", async () => {
+  await withCluster(3, async (cluster) => {
+    const leader = await cluster.leader();
+    const url = `${leader.url}/v1/events`;
+    const kept = await read(`${url}?follow=false`, {}, never);
+    const kinds = kept.map((event) => field(event, "kind"));
+    const election = ["started", "election-timeout", "pre-votes-asked", "votes-asked", "elected", "noop-appended"];
+    expect(election.map((kind) => kinds.includes(kind))).toEqual(election.map(() => true));
+    const seen = String(field(kept.at(-1), "id"));
+
+    const following = read(`${url}?kinds=committed`, { "last-event-id": seen }, () => true);
+    await put(leader, "a");
+    const [next] = await following;
+    expect([field(next, "kind"), field(next, "node"), field(next, "space")]).toEqual([
+      "committed",
+      leader.id,
+      "default",
+    ]);
+
+    const newest = await read(`${url}?follow=false&last=1&kinds=ELECTION%2CLog`, {}, never);
+    expect(newest).toHaveLength(1);
+  });
+});
+
+test("what happens at about the same time leaves in one piece", async () => {
+  await withCluster(1, async ({ one }) => {
+    const clock = new VirtualClock();
+    const streams = new EventStreams({ node: one.node, clock, limits: defaultServiceLimits });
+    const kinds = new Set<EventKind>(["faults-set"]);
+    const reader = streams.open({ kinds, seen: null, last: null, follows: true }).getReader();
+    const countOf = async (piece: Promise<{ readonly value?: Uint8Array }>): Promise<number> =>
+      new TextDecoder().decode((await piece).value).split("data: ").length - 1;
+    one.node.tell(sampleOf("faults-set"));
+    expect(await countOf(reader.read())).toBe(1); // at once
+
+    const next = reader.read();
+    for (let told = 0; told < 3; told++) {
+      one.node.tell(sampleOf("faults-set"));
+      await new Promise((resolve) => setTimeout(resolve));
+    }
+    clock.advance(100, () => undefined);
+    expect(await countOf(next)).toBe(3);
+    streams.stop();
+  });
+});
+
+test("a client that was there before the node restarted is told so", async () => {
+  await withCluster(1, async (cluster) => {
+    const { url } = await cluster.leader();
+    const [first, second] = await read(`${url}/v1/events?follow=false`, { "last-event-id": "0-99" }, never);
+    expect([first?.event, first?.data, field(second, "id")]).toEqual([
+      "missed",
+      '{"after":"0-99","before":"1-1"}',
+      "1-1",
+    ]);
+  });
+});
+
+test("what is no kind, no id and no number is refused", async () => {
+  await withCluster(1, async ({ one }) => {
+    const refused = async (query: string, headers: HeadersInit = {}): Promise<unknown> => {
+      const response = await fetch(`${one.url}/v1/events?${query}`, { headers });
+      return [response.status, (await errorOf(response)).message];
+    };
+    expect(await refused("kinds=electoin")).toEqual([400, 'Cannot follow events: there is no kind "electoin"']);
+    expect(await refused("", { "last-event-id": "42" })).toEqual([
+      400,
+      'Cannot follow events: Last-Event-ID is "42", not the id of an event such as 3-42',
+    ]);
+    expect(await refused("last=none")).toEqual([
+      400,
+      'Cannot read the request: the query parameter last is "none", not an integer from 1 to 1000000',
+    ]);
+  });
+});
+
+test("a node that stops says so, and ends the stream", async () => {
+  await withCluster(1, async (cluster) => {
+    const { url, service } = await cluster.leader();
+    const events = await read(`${url}/v1/events`, {}, (event) => {
+      void service.stop();
+      return event.event === "error";
+    });
+    expect(events.at(-1)?.data).toContain("STOPPING");
+  });
+});

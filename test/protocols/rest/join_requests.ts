@@ -1,0 +1,59 @@
+/** Exercises the routes under `/v1/join` for the OpenAPI test. */
+import { expect } from "bun:test";
+import { newPrivateKey, publicKeyOf } from "../../../src/net/tls/keys.ts";
+import { ByteWriter } from "../../../src/lib/byte_writer.ts";
+import { newAuthority } from "../../../src/server/managed/pki_directory.ts";
+import { caRecord } from "../../../src/service/join/join_records.ts";
+import { parseJoinToken } from "../../../src/auth/join_token.ts";
+import { levelOf, writeLevel, writeRecordChanges } from "../../../src/wire/mod.ts";
+import type { DescribedApi } from "./described_api.ts";
+import { type ServiceCluster, until } from "../../service/service_cluster.ts";
+
+const token = "a-pre-shared-token-of-sufficient-length";
+export const joinBody = {
+  token,
+  public_key: publicKeyOf(newPrivateKey()),
+  hostname: "",
+  transport: "tcp",
+  cluster_key: null,
+  replicate: { host: "127.0.0.1", port: 11 },
+  service: { host: "127.0.0.1", port: 12 },
+};
+
+export async function askJoin(api: DescribedApi, cluster: ServiceCluster): Promise<void> {
+  const { node, url } = await cluster.leader();
+  const ask = async (call: string, status: number, body?: unknown): Promise<void> => {
+    expect([call, (await api.ask(url, call, body === undefined ? {} : { body: JSON.stringify(body) })).status]).toEqual(
+      [call, status],
+    );
+  };
+  await ask("POST /v1/join/tokens", 400, {});
+  const writer = new ByteWriter();
+  writeLevel(writer, levelOf.records);
+  writeRecordChanges(writer, [{ name: caRecord, value: JSON.stringify(await newAuthority("test")) }]);
+  await new Promise((resolve) => node.write(0, { commands: writer.take(), count: 2, stamp: 0 }, resolve));
+
+  const valid = { ...joinBody, transport: node.status(0).transport.kind };
+  await ask("POST /v1/join", 401, valid);
+  await ask("POST /v1/join/tokens", 400, { token: "short" });
+  await ask("POST /v1/join/tokens", 200, { token, ttl_ms: 60_000 });
+  for (const path of ["", "/members", "/tokens"]) await ask(`GET /v1/join${path}`, 200);
+  for (const path of ["", "/tokens"]) await ask(`POST /v1/join${path}`, 413, " ".repeat(20_000));
+  await ask("POST /v1/join", 400, { ...valid, public_key: "none" });
+  await ask("POST /v1/join", 409, { ...valid, service: { host: "127.0.0.1", port: Number(new URL(url).port) } });
+  expect(node.status(0).members.learners).toEqual([]);
+  // A repeated request, as after a lost response, replaces the learner that never started.
+  await ask("POST /v1/join", 200, valid);
+  await until(() => node.status(0).peers.every(({ active }) => !active));
+  await ask("POST /v1/join", 200, valid);
+  expect(node.status(0).members.learners).toEqual([3]);
+  for (const status of [200, 404]) await ask(`DELETE /v1/join/tokens/${parseJoinToken(token).id}`, status);
+}
+
+export async function askJoinWithoutLeader(api: DescribedApi, url: string): Promise<void> {
+  const headers = { "x-proa-timeout-ms": "60" };
+  for (const call of ["GET /v1/join", "GET /v1/join/tokens", "DELETE /v1/join/tokens/a"])
+    await api.ask(url, call, { headers });
+  await api.ask(url, "POST /v1/join", { headers, body: JSON.stringify(joinBody) });
+  await api.ask(url, "POST /v1/join/tokens", { headers, body: "{}" });
+}

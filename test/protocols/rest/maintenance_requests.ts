@@ -1,0 +1,39 @@
+/** Exercises backups, moving spaces and alarms for the OpenAPI test. */
+import { startNode } from "../../../src/mod.ts";
+import { freePorts } from "../../helpers/free_port.ts";
+import { inTempDirectory } from "../../helpers/temp_directory.ts";
+import { until } from "../../helpers/until.ts";
+import type { DescribedApi } from "./described_api.ts";
+import type { ServiceCluster } from "../../service/service_cluster.ts";
+
+const json = (body: unknown) => ({ body: JSON.stringify(body) });
+
+export async function askMaintenance(api: DescribedApi, cluster: ServiceCluster): Promise<void> {
+  const { id, url } = await cluster.leader();
+  const absent = (await cluster.follower()).id;
+  await api.ask(url, "POST /v1/spaces", json({ name: "solo", voters: [id] }));
+  await askUntil(api, url, "GET /v1/members?spaces=led", '"spaces":[{');
+  cluster.isolate(absent);
+  const move = { ...json({ voters: [absent] }), headers: { "x-proa-timeout-ms": "1000" } };
+  await askUntil(api, url, "PATCH /v1/spaces/solo", '"moving":true', move);
+}
+
+export function askDuringAlarm(api: DescribedApi): Promise<void> {
+  return inTempDirectory(async (directory) => {
+    const [peer, service, etcdPort] = await freePorts(3);
+    const servers = `1,127.0.0.1:${peer},127.0.0.1:${service}`;
+    await using node = await startNode({ id: 1, servers, data: `${directory}/data`, etcdPort });
+    const url = `http://${node.service}`;
+    const schedule = { backup_to: `${directory}/backups`, backup_interval: "1h", backup_keep: 1 };
+    await api.ask(url, "PATCH /v1/settings", json(schedule));
+    await api.ask(url, "GET /v1/settings");
+    await askUntil(api, url, "GET /v1/backup", '"last":{');
+    const alarm = { method: "POST", ...json({ action: "ACTIVATE", memberID: 1, alarm: "NOSPACE" }) };
+    await (await fetch(`http://127.0.0.1:${etcdPort}/v3/maintenance/alarm`, alarm)).text();
+    for (const call of ["GET /api/status", "GET /v1/nodes"]) await askUntil(api, url, call, "NOSPACE");
+  });
+}
+
+function askUntil(api: DescribedApi, url: string, call: string, text: string, init = {}): Promise<void> {
+  return until(`${call} shows ${text}`, async () => (await (await api.ask(url, call, init)).text()).includes(text));
+}

@@ -1,0 +1,132 @@
+/** The decisions behind the alarms: hash comparison, process tracking, report parsing and the memory limit. */
+import { expect, test } from "bun:test";
+import { mkdirSync, writeFileSync } from "node:fs";
+import { totalmem } from "node:os";
+import { dirname, join } from "node:path";
+import { HashCheck } from "../../../src/server/health/hash_check.ts";
+import { Incarnations } from "../../../src/server/health/incarnations.ts";
+import { decodeReport, encodeReport, type Incarnation } from "../../../src/server/health/report.ts";
+import { memoryLimit } from "../../../src/runtime/memory_limit.ts";
+import { inTempDirectory } from "../../helpers/temp_directory.ts";
+import { readQuarantine } from "../../../src/storage/mod.ts";
+
+const three = { voters: [1, 2, 3], outgoing: [] };
+
+/** Node 1's check after nodes 1, 2, … have reported one letter each. */
+function checkOf(hashes: string): HashCheck {
+  const check = new HashCheck(1);
+  hashes.split("").forEach((hash, at) => check.add(at + 1, { index: 7, hash }));
+  return check;
+}
+
+test("only a majority of the voters with one hash outvotes a replica", () => {
+  const found = ["aaa", "abb", "aab", "ab", "abc", "abcbb"].map((hashes) => checkOf(hashes).mismatch(three)?.majority);
+  expect(found).toEqual([undefined, "peers", "self", null, null, null]);
+  expect(checkOf("abb").mismatch({ voters: [1, 2, 3], outgoing: [1, 4, 5] })?.majority).toBe(null);
+});
+
+test("hashes are compared only at equal indexes, also when this replica gets there last", () => {
+  const check = checkOf("a");
+  for (const peer of [2, 3]) check.add(peer, { index: 128, hash: "b" });
+  expect(check.mismatch(three)).toBe(null);
+  check.add(1, { index: 128, hash: "c" });
+  expect(check.mismatch(three)).toEqual({ index: 128, peers: [2, 3], majority: "peers" });
+});
+
+const first: Incarnation = {
+  process: 1,
+  boot: 5,
+  uptimeMs: 100,
+  logs: [
+    [0, 0, 40],
+    [7, 0, 9],
+  ],
+};
+
+function afterRestart(changes: Partial<Incarnation>): Incarnations {
+  const seen = new Incarnations();
+  seen.add(first, 1000);
+  seen.add(
+    {
+      ...first,
+      process: 2,
+      boot: 6,
+      logs: [
+        [0, 40, 40],
+        [7, 9, 0],
+        [8, 0, 0],
+      ],
+      ...changes,
+    },
+    2000,
+  );
+  return seen;
+}
+
+test("a restart raises nothing, even if a report of the old process arrives late", () => {
+  const seen = afterRestart({});
+  expect([seen.repeatedBoot, seen.shortLogs]).toEqual([null, []]);
+  seen.add(first, 9000);
+  expect([seen.repeatedBoot, seen.shortLogs, seen.isCloned(9000)]).toEqual([null, [], false]);
+});
+
+test("a repeated boot count or a shorter log shows a rollback", () => {
+  expect(afterRestart({ boot: 5 }).repeatedBoot).toBe(5);
+  expect(afterRestart({ logs: [[0, 39, 39]] }).shortLogs).toEqual([{ group: 0, isRefilled: false }]);
+});
+
+test("a shorter log of any space shows a rollback until it is refilled or the node is repaired", () => {
+  const seen = afterRestart({ logs: [[0, 40, 40]] });
+  const report = (changes: Partial<Incarnation>) => {
+    seen.add({ ...first, process: 2, boot: 6, ...changes }, 3000);
+    return seen.shortLogs;
+  };
+  expect(report({ logs: [[7, 8, 8]] })).toEqual([{ group: 7, isRefilled: false }]);
+  expect(report({ logs: [[0, 40, 41]] })).toEqual([{ group: 7, isRefilled: false }]);
+  expect(report({ logs: [[7, 8, 9]] })).toEqual([{ group: 7, isRefilled: true }]);
+  expect(report({ process: 3, boot: 1007, logs: [[7, 8, 8]] })).toEqual([]);
+});
+
+test("alternating processes are a clone until one of them stops", () => {
+  const seen = new Incarnations();
+  for (let second = 1; second <= 6; second++) seen.add({ ...first, process: second % 2 }, 1000 * second);
+  expect([seen.isCloned(6000), seen.repeatedBoot, seen.isCloned(30_000)]).toEqual([true, null, false]);
+});
+
+test("a report with a malformed field is ignored", () => {
+  const report = { ...first, alarms: [], hashes: [[0, 1, "a"]], leads: [0], rolledBack: [] } as const;
+  expect(decodeReport(encodeReport(report))).toEqual(report);
+  for (const field of Object.keys(report))
+    for (const value of [null, "x", [null]])
+      expect(decodeReport(encodeReport({ ...report, [field]: value }))).toBe(null);
+});
+
+test("the memory limit is the lowest limit on the cgroup path", () =>
+  inTempDirectory((root) => {
+    const write = (path: string, text: string): void => {
+      mkdirSync(dirname(join(root, path)), { recursive: true });
+      writeFileSync(join(root, path), `${text}\n`);
+    };
+    expect(memoryLimit(root)).toBe(totalmem());
+    write("proc/self/cgroup", "0::/system.slice/proa.service");
+    write("sys/fs/cgroup/system.slice/proa.service/memory.max", "max");
+    write("sys/fs/cgroup/system.slice/memory.max", "5000");
+    expect(memoryLimit(root)).toBe(5000);
+    write("proc/self/cgroup", "5:cpu:/other\n4:memory:/docker/abc");
+    write("sys/fs/cgroup/memory/memory.limit_in_bytes", "7000");
+    expect(memoryLimit(root)).toBe(7000);
+  }));
+
+test("quarantine.json of version 0.2.0 is read, and a damaged file still quarantines the node", () =>
+  inTempDirectory((directory) => {
+    const path = join(directory, "quarantine.json");
+    expect(readQuarantine(directory, 2)).toBe(null);
+    writeFileSync(path, '{"kind":"ROLLBACK","message":"m","group":0,"boot":7}\n');
+    expect(readQuarantine(directory, 2)).toEqual({
+      alarm: { kind: "ROLLBACK", node: 2, message: "m" },
+      group: 0,
+      boot: 7,
+    });
+    writeFileSync(path, "{");
+    expect(readQuarantine(directory, 2)?.alarm.kind).toBe("CORRUPT");
+  }));
