@@ -203,7 +203,7 @@ describe("a rule is broken when", () => {
     expect(violations({ ...nested, "src/raft/log/tail.ts": tail("store/groups/mod.ts") })[0]).toContain(
       "may not use src/groups",
     );
-    const node = `${tidy["src/store/groups/node.ts"]}export * from "../raft/log/mod.ts";\n`;
+    const node = `${tidy["src/store/groups/node.ts"]}export * from "../../raft/log/mod.ts";\n`;
     expect(violations({ ...nested, "src/store/groups/node.ts": node })[0]).toContain(
       "across folders, import src/raft/mod.ts",
     );

@@ -8,7 +8,7 @@
  * | dependencies and settings | `ports.ts`, `clock.ts`, `config.ts`, `limits.ts` |
  * | the event loop, with one disk write for all groups | `turns.ts`, `hosted_group.ts` |
  * | one group and its requests | `group.ts`, `requests.ts`, `outcomes.ts`, `refusals.ts` |
- * | writes | `writes.ts`, `admission.ts`, `write_checks.ts`, `batcher.ts`, `waiters.ts`, `applier.ts` |
+ * | writes | `writes.ts`, `admission.ts`, `batcher.ts`, `waiters.ts`, `applier.ts` |
  * | reads | `reads.ts`, `read_queue.ts` |
  * | membership and leadership transfer | `membership_changes.ts`, `membership.ts`, `transfers.ts` |
  * | snapshots and log retention | `snapshotter.ts`, `snapshot_readers.ts`, `trail.ts` |

@@ -4,12 +4,20 @@
  */
 import { DeadlineHeap } from "../lib/deadline_heap.ts";
 import { RingQueue } from "../lib/ring_queue.ts";
-import type { Message, Millis, NodeId, Persist, Ready } from "../raft/mod.ts";
+import {
+  type Message,
+  type Millis,
+  type NodeId,
+  type Persist,
+  type Ready,
+  membersOf,
+  type RaftState,
+} from "../raft/mod.ts";
 import type { Storage } from "../storage/mod.ts";
 import type { Transport } from "../transport/mod.ts";
 import type { Clock } from "./clock.ts";
 import type { HostedGroup } from "./hosted_group.ts";
-import { refusedDirectory } from "./refused_directory.ts";
+import { ProaError } from "../lib/errors.ts";
 
 /**
  * How many times a turn polls the cores before returning to the network. The groups share this budget, but each is
@@ -248,4 +256,20 @@ function messagesOf(works: readonly Work[]): readonly Message[] {
   return works.length === 1 && first !== undefined
     ? first.ready.messages
     : works.flatMap(({ ready }) => ready.messages);
+}
+
+/** The error is fatal, because none of this node's votes or acknowledgements would count. */
+function refusedDirectory(id: NodeId, { membership }: Readonly<RaftState>): ProaError {
+  const unused = 1 + Math.max(id, ...membersOf(membership), ...membership.retired);
+  return new ProaError(
+    "DATA_FOREIGN",
+    `Cannot run as node ${id}: the cluster has registered another data directory, and this one does not hold ` +
+      `the log and vote of node ${id}`,
+    {
+      hint:
+        "start it on its original directory; if that is lost, replace the node by one with an id that was never " +
+        `used: proa cluster remove ${id}, then proa cluster add ${unused} HOST:PORT, and on an empty directory ` +
+        `proa node start --id ${unused} --join ENDPOINT`,
+    },
+  );
 }

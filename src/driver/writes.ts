@@ -1,7 +1,7 @@
 /** The writes of one group: batches commands, proposes them, and responds once they are applied. */
 import { ByteWriter } from "../lib/byte_writer.ts";
 import type { ProaError } from "../lib/errors.ts";
-import { runToEnd } from "../lib/steps.ts";
+import { runToEnd, type Steps } from "../lib/steps.ts";
 import type { Entry, EntryId, Index, Millis, Raft } from "../raft/mod.ts";
 import { Admission } from "./admission.ts";
 import { Batcher, type BatchPart } from "./batcher.ts";
@@ -12,7 +12,7 @@ import type { Refusal, WriteOutcome } from "./outcomes.ts";
 import { refuse, refuseAsNonLeader } from "./refusals.ts";
 import type { WriteRequest } from "./requests.ts";
 import { Waiters } from "./waiters.ts";
-import { WriteChecks } from "./write_checks.ts";
+import { RingQueue } from "../lib/ring_queue.ts";
 
 /** A request up to this size is checked on arrival, which costs about as much as its validation. Bytes. */
 const immediateCheckBytesMax = 16 * 1024;
@@ -165,5 +165,54 @@ export class Writes {
   stop(): void {
     for (const part of this.takeQueued()) part.done(refuse(this.raft.view, "stopping"));
     this.waiters.fail("stopping");
+  }
+}
+
+/** What the checks of one turn may cost, in the units of {@link Steps}. The groups of a turn share this budget. */
+const turnCostMax = 16_384;
+
+interface Waiting {
+  readonly request: WriteRequest;
+  readonly part: BatchPart;
+  readonly steps: Steps<ProaError | null> | null;
+}
+
+/** The writes whose check is still running, and the writes that arrived after them. They leave in arrival order. */
+class WriteChecks {
+  private readonly queue = new RingQueue<Waiting>();
+  private costLeft = turnCostMax;
+
+  constructor(private readonly onChecked: (request: WriteRequest, part: BatchPart, error: ProaError | null) => void) {}
+
+  get isEmpty(): boolean {
+    return this.queue.length === 0;
+  }
+
+  add(request: WriteRequest, part: BatchPart): void {
+    const commands = request.owned === true ? request.commands : new Uint8Array(request.commands);
+    this.queue.push({ request: { ...request, commands }, part, steps: request.check?.(commands) ?? null });
+  }
+
+  onTurnStart(groupCount: number): void {
+    this.costLeft = turnCostMax / groupCount;
+  }
+
+  /** Runs checks until none is left or the budget of the turn is spent. */
+  run(): void {
+    for (let first = this.queue.peek(); first !== undefined && this.costLeft > 0; first = this.queue.peek()) {
+      const step = first.steps?.next();
+      if (step !== undefined && step.done !== true) this.costLeft -= step.value;
+      else {
+        this.queue.shift();
+        this.onChecked(first.request, first.part, step?.value ?? null);
+      }
+    }
+  }
+
+  /** Removes and returns all waiting requests. */
+  takeAll(): readonly BatchPart[] {
+    const parts: BatchPart[] = [];
+    for (let first = this.queue.shift(); first !== undefined; first = this.queue.shift()) parts.push(first.part);
+    return parts;
   }
 }

@@ -3,7 +3,7 @@
  * evict elections. They are also rate-limited, with one summary event per second for the omitted ones.
  */
 import { type EventContent, type EventKind, isFlowKind, type NodeEvent } from "./event.ts";
-import { EventRing } from "./event_ring.ts";
+import { RingQueue } from "../lib/ring_queue.ts";
 
 /** The capacity of each ring. On a quiet cluster, the ring of rare events covers weeks. */
 const eventsMax = 4096;
@@ -164,4 +164,40 @@ function firstOf(places: readonly Place[]): NodeEvent | null {
   if (first === null) return null;
   first.place.at++;
   return first.event;
+}
+
+/** A ring buffer of events. When it is full, a new event evicts the oldest. */
+class EventRing {
+  readonly isFlow: boolean;
+  /** The number of the newest evicted event; 0 if none was evicted. */
+  lost = 0;
+  private readonly max: number;
+  private readonly events = new RingQueue<NodeEvent>();
+
+  constructor({ max, isFlow }: { readonly max: number; readonly isFlow: boolean }) {
+    this.max = max;
+    this.isFlow = isFlow;
+  }
+
+  push(event: NodeEvent): void {
+    if (this.events.length === this.max) this.lost = this.events.shift()?.number ?? 0;
+    this.events.push(event);
+  }
+
+  /** The event at a position; null at the end. */
+  at(place: number): NodeEvent | null {
+    return place < this.events.length ? this.events.at(place) : null;
+  }
+
+  /** The position of the first event whose number is greater than `number`. */
+  placeAfter(number: number): number {
+    let low = 0;
+    let high = this.events.length;
+    while (low < high) {
+      const middle = (low + high) >>> 1;
+      if (this.events.at(middle).number <= number) low = middle + 1;
+      else high = middle;
+    }
+    return low;
+  }
 }

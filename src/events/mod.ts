@@ -8,9 +8,9 @@
  * | field types and shared phrases | `facts.ts`, `phrases.ts` |
  * | what an event is | `event.ts` |
  * | events as JSON, written and read | `event_json.ts` |
- * | the events of all nodes in causal order | `timeline.ts`, `causes.ts`, `clocks.ts` |
+ * | the events of all nodes in causal order | `timeline.ts`, `causes.ts` |
  * | which kinds a filter names | `wanted.ts` |
- * | the newest events of a node, in bounded memory | `event_log.ts`, `event_ring.ts` |
+ * | the newest events of a node, in bounded memory | `event_log.ts` |
  */
 export * from "./event.ts";
 export type { Fact, Facts } from "./facts.ts";

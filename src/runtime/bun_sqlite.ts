@@ -1,8 +1,15 @@
 /** The SQLite adapter for `bun:sqlite`. */
 import type * as Sqlite from "bun:sqlite";
-import type { SqliteDatabase, SqliteRow, SqliteStatement, SqliteParameter } from "./runtime.ts";
+import type * as Ffi from "bun:ffi";
+import { closeSync, openSync } from "node:fs";
+import {
+  type SqliteDatabase,
+  type SqliteRow,
+  type SqliteStatement,
+  type SqliteParameter,
+  SqliteError,
+} from "./runtime.ts";
 import { copyRow, sqliteError } from "./sqlite_driver.ts";
-import { driveFlusher } from "./bun_full_sync.ts";
 
 /** Opens the database at `path`, creating it if there is none. Throws {@link SqliteError}. */
 export function openBunSqlite(path: string): SqliteDatabase {
@@ -71,4 +78,25 @@ function translated<T>(operation: () => T): T {
   } catch (error) {
     throw error instanceof sqlite().SQLiteError ? sqliteError(error, error.errno) : error;
   }
+}
+
+const fullFsync = 51;
+
+/**
+ * `F_FULLFSYNC` for macOS, where Bun uses the system's SQLite, whose `fullfsync` only orders writes. Returns a function
+ * that waits until the drive that holds `path` has written its whole cache.
+ */
+function driveFlusher(path: string): () => void {
+  const { dlopen } = process.getBuiltinModule("bun:ffi") as typeof Ffi;
+  // fcntl is variadic, but this command takes only the two fixed arguments.
+  const { symbols } = dlopen("/usr/lib/libSystem.B.dylib", { fcntl: { args: ["i32", "i32"], returns: "i32" } });
+  let isSupported = false;
+  return () => {
+    const file = openSync(path, "r+");
+    const failed = symbols.fcntl(file, fullFsync) === -1;
+    closeSync(file);
+    // Some file systems always reject the command. There, SQLite's own sync is all that is available.
+    if (failed && isSupported) throw new SqliteError("SQLITE_IOERR", "disk I/O error (F_FULLFSYNC failed)");
+    isSupported ||= !failed;
+  };
 }

@@ -1,13 +1,11 @@
 /** Operating system statistics for this process and its data directory. Reads them without blocking the event loop. */
+import process from "node:process";
 import { readFileSync } from "node:fs";
-import { readdir, readFile, stat, statfs } from "node:fs/promises";
+import { readdir, readFile, stat, statfs, open, rm } from "node:fs/promises";
 import { hostname } from "node:os";
 import { join } from "node:path";
-import process from "node:process";
 import { descriptorsMax } from "../net/http/descriptors.ts";
-import { fileSystemName } from "./file_system.ts";
 import type { Runtime } from "./runtime.ts";
-import { syncTime } from "./sync_time.ts";
 
 export interface ProcessFigures {
   /** The name and version of the runtime, such as `bun 1.4.5`. */
@@ -118,4 +116,54 @@ async function filesIn(directory: string): Promise<number> {
     return found?.isFile() === true ? found.size : 0;
   });
   return (await Promise.all(sizes)).reduce((sum, size) => sum + size, 0);
+}
+
+const names: Readonly<Record<number, string>> = {
+  0x0102_1994: "tmpfs",
+  0x8584_58f6: "ramfs",
+  0x6969: "nfs",
+  0xff53_4d42: "cifs",
+  0xfe53_4d42: "smb2",
+  0x0000_517b: "smb",
+  0x0102_1997: "9p",
+  0x6573_5546: "fuse",
+  0xef53: "ext4",
+  0x5846_5342: "xfs",
+  0x9123_683e: "btrfs",
+  0x2fc1_2fc1: "zfs",
+  0xf2f5_2010: "f2fs",
+  0x794c_7630: "overlay",
+};
+
+/** Null on other platforms and for unlisted types. */
+function fileSystemName(type: number): string | null {
+  return process.platform === "linux" ? (names[type >>> 0] ?? null) : null;
+}
+
+const writesMax = 9;
+/** The time budget. At least one write is measured; a disk that exceeds the budget is evidently slow. Milliseconds. */
+const measuringMs = 400;
+const bytes = new Uint8Array(4096).fill(0x2e);
+
+/**
+ * The fastest of a few writes, in milliseconds; slower ones include other load on the machine. Rejects with the system
+ * error.
+ */
+async function syncTime(directory: string): Promise<number> {
+  const path = join(directory, `.sync-time-${process.pid}`);
+  const file = await open(path, "w", 0o600);
+  const times: number[] = [];
+  try {
+    const end = performance.now() + measuringMs;
+    while (times.length < writesMax && (times.length === 0 || performance.now() < end)) {
+      const startedAt = performance.now();
+      await file.write(bytes);
+      await file.datasync();
+      times.push(performance.now() - startedAt);
+    }
+  } finally {
+    await file.close();
+    await rm(path, { force: true });
+  }
+  return Math.min(...times);
 }

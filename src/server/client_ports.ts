@@ -15,12 +15,13 @@ import { snapshotsDirectory } from "../storage/mod.ts";
 import { etcdAddressOf } from "./addresses.ts";
 import { compactionTask } from "./auto_compaction.ts";
 import { startTask } from "./background_task.ts";
-import { etcdListenersOf } from "./etcd_listeners.ts";
 import type { Breakable } from "./fault_injection.ts";
 import { withFailureBoundary } from "./node_boundary.ts";
 import type { SecureNode } from "./secure_node.ts";
 import { createService } from "./service_port.ts";
 import type { NodeSettings, Surroundings } from "./settings.ts";
+import { assert } from "../lib/assert.ts";
+import type { EtcdListener } from "../protocols/etcd/mod.ts";
 
 /** The parts of a starting node that its client ports use. */
 interface NodeParts {
@@ -106,4 +107,33 @@ function auditOf({ id, audit = null }: NodeSettings, logger: Logger): AuditLog |
       cause: error,
     });
   }
+}
+
+const listening = { answersPlain: true, protocols: ["h2", "http/1.1"] };
+
+/** Empty for a node without the etcd API. By default the API has the host and the certificates of the service port. */
+async function etcdListenersOf(
+  { etcdPort = null, etcdListeners }: NodeSettings,
+  { hostname, secure }: { readonly hostname: string; readonly secure: SecureNode | null },
+  logger: Logger,
+): Promise<readonly EtcdListener[]> {
+  if (etcdListeners === undefined) {
+    if (etcdPort === null) return [];
+    const tls = secure === null ? null : { ...secure.service, listen: secure.tls.listener(listening) };
+    return [{ hostname, port: etcdPort, tls }];
+  }
+  const { addresses, tls: settings } = etcdListeners;
+  const tls =
+    settings === null ? null : new (await import("../net/tls/node_tls.ts")).NodeTls(settings, logger, () => false);
+  const needsCertificate = settings?.clientCertificates === "required";
+  return addresses.map(({ host, port, serves, http, https }) => {
+    if (!https) return { hostname: host, port, serves };
+    assert(tls !== null, "an https listener has no certificate");
+    return {
+      hostname: host,
+      port,
+      serves,
+      tls: { listen: tls.listener(listening), acceptsPlain: http, needsCertificate },
+    };
+  });
 }

@@ -1,13 +1,12 @@
 /** Sets up a node's TLS: one set of certificates for both ports and for its requests to other nodes. */
-import type { ServiceTls } from "../service/access/tls.ts";
-import { tlsHeader } from "../service/access/tls.ts";
+import { type ServiceTls, tlsHeader } from "../service/access/tls.ts";
 import { exchange } from "../client/http/exchange.ts";
 import { plainHttp } from "../client/security.ts";
 import type { Logger } from "../lib/logger.ts";
 import { NodeTls, type NodeTlsSettings } from "../net/tls/node_tls.ts";
-import { PeerSecurity } from "../net/tls/peer_security.ts";
 import { PeerTls } from "../net/tls/peer_tls.ts";
 import type { CertificatePolicy } from "./managed/certificate_policy.ts";
+import type { ClientMaterial, TlsCredentials } from "../net/tls/credentials.ts";
 
 export interface SecureNode {
   readonly tls: NodeTls;
@@ -60,4 +59,41 @@ async function speaksTls(endpoint: string): Promise<boolean | null> {
   const limits = { beginWithinMs: answerMs, endWithinMs: answerMs };
   const result = await exchange(endpoint, { method: "GET", path: "/livez" }, limits, plainHttp);
   return result.kind === "failed" ? null : result.answer.headers.has(tlsHeader);
+}
+
+/** Queries a node over plain HTTP whether it supports TLS; null if it does not respond. */
+type SpeaksTls = (endpoint: string) => Promise<boolean | null>;
+
+/** How long a result is cached, because a node may restart with another configuration. Milliseconds. */
+const validMs = 5000;
+
+/** Chooses how a node connects to other service ports: with TLS or, during a migration, as each peer supports. */
+class PeerSecurity {
+  private readonly known = new Map<string, { readonly isSecure: boolean; readonly untilMs: number }>();
+
+  /** `speaksTls` is null if all nodes must use TLS. */
+  constructor(
+    private readonly credentials: TlsCredentials,
+    private readonly speaksTls: SpeaksTls | null,
+  ) {}
+
+  materialFor(endpoint: string): ClientMaterial | null | Promise<ClientMaterial | null> {
+    if (this.speaksTls === null) return this.credentials.current();
+    const known = this.known.get(endpoint);
+    if (known !== undefined && known.untilMs > performance.now())
+      return known.isSecure ? this.credentials.current() : null;
+    return this.ask(endpoint, this.speaksTls);
+  }
+
+  /** The transport logs a peer's certificate problems. Requests report only that they failed. */
+  explain(): Promise<null> {
+    return Promise.resolve(null);
+  }
+
+  private async ask(endpoint: string, speaksTls: SpeaksTls): Promise<ClientMaterial | null> {
+    const answer = await speaksTls(endpoint);
+    const isSecure = answer ?? this.known.get(endpoint)?.isSecure ?? false;
+    if (answer !== null) this.known.set(endpoint, { isSecure, untilMs: performance.now() + validMs });
+    return isSecure ? this.credentials.current() : null;
+  }
 }

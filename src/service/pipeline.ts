@@ -8,12 +8,19 @@ import type { Rules } from "../auth/rules.ts";
 import { ProaError } from "../lib/errors.ts";
 import { reportInternalError } from "../net/http/failure_boundary.ts";
 import type { Clock, NodeService } from "../store/groups/mod.ts";
-import { hasRequestId, levelKnown, levelOf } from "../wire/mod.ts";
+import {
+  hasRequestId,
+  levelKnown,
+  levelOf,
+  CommandCursor,
+  decodeOnce,
+  leaseError,
+  readResult,
+  writeResult,
+} from "../wire/mod.ts";
 import type { Access } from "./access/access.ts";
 import { auditRefusal, auditRequest } from "./access/audit.ts";
-import type { Caller } from "./access/caller.ts";
-import { stranger } from "./access/caller.ts";
-import { redactLeaseDenials } from "./access/lease_denials.ts";
+import { type Caller, stranger } from "./access/caller.ts";
 import { reusedError } from "./errors.ts";
 import { groupZero, spaceOf } from "./group.ts";
 import { nodeTimeoutMs, type ServiceLimits } from "./limits.ts";
@@ -22,6 +29,8 @@ import { failed, type OnOutcome, type ServiceOutcome, type ServiceRequest } from
 import { bindRequestIds, type BoundRequest, checkReceipts } from "./request_ids.ts";
 import type { Router } from "./routing/router.ts";
 import { Validator } from "./validator.ts";
+import { ByteReader } from "../lib/byte_reader.ts";
+import { ByteWriter } from "../lib/byte_writer.ts";
 
 export interface PipelineOptions {
   readonly node: NodeService;
@@ -244,4 +253,33 @@ function again(attempt: Attempt): Attempt {
 
 function report(error: unknown): void {
   reportInternalError("request", error);
+}
+
+/**
+ * Only apply knows the keys of a lease, so it denies a lease command with a result that names one of them. Returns the
+ * results without the keys that `rights` may not read, and calls `onDenial` for each denied command.
+ */
+function redactLeaseDenials(
+  commands: Uint8Array,
+  results: Uint8Array,
+  rights: Rights,
+  onDenial: (error: ProaError | null) => void,
+): Uint8Array {
+  const reader = new ByteReader(results);
+  const writer = new ByteWriter(results.length);
+  for (const cursor = new CommandCursor(commands); reader.remaining > 0;) {
+    const isOnce = cursor.next() && cursor.kind === "once"; // a receipt has no command
+    let result = readResult(reader);
+    if (result.status === "forbidden" && result.body !== undefined) {
+      if (!rights.mayReadKey(result.body)) result = { ...result, body: new Uint8Array(0) };
+      onDenial(leaseError("renew or revoke the lease", result));
+    } else if (isOnce && result.body !== undefined) {
+      result = {
+        ...result,
+        body: redactLeaseDenials(decodeOnce(cursor.body()).commands, result.body, rights, onDenial),
+      };
+    }
+    writeResult(writer, result);
+  }
+  return writer.peek();
 }

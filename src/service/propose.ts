@@ -2,7 +2,7 @@
 import type { Rules } from "../auth/rules.ts";
 import { ByteWriter } from "../lib/byte_writer.ts";
 import { invalidRequest, ProaError } from "../lib/errors.ts";
-import type { Clock, NodeService, WriteOutcome } from "../store/groups/mod.ts";
+import type { Clock, NodeService, WriteOutcome, WriteCheck } from "../store/groups/mod.ts";
 import {
   areOfSingleKeys,
   checkEntrySize,
@@ -19,9 +19,9 @@ import type { Access } from "./access/access.ts";
 import { policyLeaseMs } from "./access/freshness.ts";
 import { type GuardedWrite, LeaseGuard } from "./access/lease_guard.ts";
 import { capacityError } from "./alarms.ts";
-import { groupZero } from "./group.ts";
+import { groupZero, type ServedGroup } from "./group.ts";
 import type { ServiceRequest } from "./request.ts";
-import { quotaCheck } from "./spaces/quota.ts";
+import type { Steps } from "../lib/steps.ts";
 
 export interface ProposerOptions {
   readonly node: NodeService;
@@ -110,4 +110,36 @@ function checkAsFollower(commands: Uint8Array): void {
   payload.bytes(commands);
   const problem = payloadProblem(payload.peek());
   if (problem !== null) throw invalidRequest("write", `a replica could not apply the request: ${problem}`);
+}
+
+/**
+ * The check that `commands` must pass before they are proposed. Commands add less than their own length, so only a
+ * nearly full space needs a check.
+ */
+function quotaCheck({ node, group }: ServedGroup, { length }: Uint8Array): WriteCheck | null {
+  const quotaBytes = group === groupZero ? 0 : (node.spaces.byId(group)?.quotaBytes ?? 0);
+  if (quotaBytes === 0 || node.view(group).bytes + length <= quotaBytes) return null;
+  return (commands) => quotaProblem({ node, group }, commands);
+}
+
+function* quotaProblem({ node, group }: ServedGroup, commands: Uint8Array): Steps<ProaError | null> {
+  const growth = yield* node.growthBy(group, commands);
+  const space = node.spaces.byId(group);
+  const { bytes } = node.view(group);
+  if (space === null || space.quotaBytes === 0 || growth <= 0 || bytes + growth <= space.quotaBytes) return null;
+  const { name, quotaBytes } = space;
+  return new ProaError(
+    "QUOTA_EXCEEDED",
+    `Cannot write: it adds ${growth} bytes, and the space ${name} has ${bytes} of its quota of ${quotaBytes}`,
+    {
+      hint:
+        `delete keys: proa kv del --space ${name} KEY, or raise the quota: proa space set ${name} ` +
+        `--quota ${raised(quotaBytes, bytes + growth)}`,
+    },
+  );
+}
+
+/** The suggested new quota: twice the current one, or more if needed. */
+function raised(quotaBytes: number, needed: number): number {
+  return 2 * (needed > 2 * quotaBytes ? needed : quotaBytes);
 }

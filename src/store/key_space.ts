@@ -29,7 +29,6 @@ import {
 import { Leases } from "./leases.ts";
 import { recordHash, StateHash } from "./state_hash.ts";
 import { inSteps, type Pace, type Work } from "./work.ts";
-import { CompactedKeys } from "./compacted_keys.ts";
 
 /** The extra cost of deleting a key that must be detached from its lease, in plain key deletions. */
 const leasedKeyWeight = 7;
@@ -382,5 +381,24 @@ export class KeySpace {
         hash.add(recordHash(checksum, versions.state(row)));
     }
     return hash.with([this.revision, this.history.compactedRevision]);
+  }
+}
+
+/**
+ * The keys that the compacted revision changed, in order. etcd lets a watch start at that revision. Its puts can still be
+ * read, and each other key in this list was deleted.
+ */
+class CompactedKeys {
+  /** Empty if the compaction did not retain the keys. Each compaction fills a new instance. */
+  readonly keys: string[] = [];
+  private checksum = 0;
+
+  add(key: Uint8Array): void {
+    this.keys.push(keyText(key));
+    this.checksum = crc32(key, this.checksum);
+  }
+
+  hashNumbers(): readonly number[] {
+    return this.keys.length === 0 ? [] : [this.keys.length, this.checksum];
   }
 }

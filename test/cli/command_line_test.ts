@@ -6,7 +6,7 @@ import { commands } from "../../cli/commands/index.ts";
 import { parseCommandLine } from "../../cli/parser/command_line.ts";
 import { keyOrPrefix } from "../../cli/parser/key_prefix.ts";
 import { duration, integer, text } from "../../cli/parser/values.ts";
-import { splitWords } from "../../cli/input/shell_words.ts";
+import { splitWords } from "../../cli/commands/shell/prompt.ts";
 import { ProaError } from "../../src/lib/errors.ts";
 
 const nothing = (): Promise<void> => Promise.resolve();

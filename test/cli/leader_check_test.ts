@@ -1,6 +1,6 @@
 /** `proa leader show --check`: whether the node here, or the one that is named, leads. */
 import { expect, test } from "bun:test";
-import { endpointsHere } from "../../cli/client/this_machine.ts";
+import { endpointsHere } from "../../cli/commands/leader/check.ts";
 import { withCluster } from "../service/service_cluster.ts";
 import { enoughTime } from "../helpers/enough_time.ts";
 import { jsonObject, proa } from "./proa.ts";

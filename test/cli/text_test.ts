@@ -7,8 +7,8 @@ import { escapeBytes, unescapeText } from "../../cli/output/escape.ts";
 import { helpPage } from "../../cli/parser/help.ts";
 import { typedBound, typedKey } from "../../cli/input/key_encoding.ts";
 import { displayWidth, table } from "../../cli/output/table.ts";
-import { typedValue } from "../../cli/input/typed_value.ts";
-import { splitWords } from "../../cli/input/shell_words.ts";
+import { typedValue } from "../../cli/commands/kv/put.ts";
+import { splitWords } from "../../cli/commands/shell/prompt.ts";
 import { ProaError } from "../../src/lib/errors.ts";
 import { jsonError } from "./proa.ts";
 

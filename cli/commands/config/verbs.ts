@@ -1,11 +1,14 @@
 /** The subcommands of `proa config`. */
-import { configFileOf, readConfig } from "../../config/config_file.ts";
-import type { ConfigFile, LocatedMistake } from "../../config/config_file.ts";
-import { settingNames, settingOf } from "../../config/node_settings.ts";
-import type { NodeSettingName, NodeSettingValues } from "../../config/node_settings.ts";
+import { configFileOf, readConfig, type ConfigFile, type LocatedMistake } from "../../config/config_file.ts";
+import {
+  settingNames,
+  settingOf,
+  type NodeSettingName,
+  type NodeSettingValues,
+  type TomlValue,
+} from "../../config/node_settings.ts";
 import { misfitOf, sourcedSettings, valuesOf, variableOf } from "../../config/resolve.ts";
 import { jsonSchema } from "../../config/schema.ts";
-import { tomlText, type TomlLine } from "../../config/toml_text.ts";
 import { kebabCase } from "../../parser/command.ts";
 import type { Context } from "../../context.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
@@ -84,4 +87,44 @@ function exampleOf(name: NodeSettingName): TomlLine {
   const { key, option, sample, isNeeded } = settingOf(name);
   const comments = [`${option.description}.`, `--${kebabCase(name)}, ${variableOf(name)}`];
   return { key, value: sample, comments, remark: null, isCommentedOut: !isNeeded };
+}
+
+interface TomlLine {
+  /** `heartbeat`, or `timing.heartbeat` for a key of the table `timing`. */
+  readonly key: string;
+  readonly value: TomlValue;
+  /** Comment lines above the setting. */
+  readonly comments: readonly string[];
+  /** A comment at the end of the line. */
+  readonly remark: string | null;
+  /** Whether the setting is commented out, as an example. */
+  readonly isCommentedOut: boolean;
+}
+
+/** Writes TOML with comments, which the library cannot: top-level keys first, then each table under its header. */
+function tomlText(lines: readonly TomlLine[]): string {
+  const tables = [...new Set(lines.map(tableOf))].sort((a, b) => Number(a !== "") - Number(b !== ""));
+  return tables
+    .map((table) => {
+      const inside = lines.filter((line) => tableOf(line) === table);
+      const gap = inside.some(({ comments }) => comments.length > 0) ? "\n" : "";
+      return `${table === "" ? "" : `[${table}]\n`}${inside.map(lineText).join(gap)}`;
+    })
+    .join("\n");
+}
+
+function tableOf({ key }: TomlLine): string {
+  return key.split(".").slice(0, -1).join(".");
+}
+
+function lineText({ key, value, comments, remark, isCommentedOut }: TomlLine): string {
+  const setting = `${key.split(".").at(-1) ?? key} = ${valueText(value)}${remark === null ? "" : ` # ${remark}`}`;
+  const shown = isCommentedOut ? setting.replaceAll(/^/gm, "# ") : setting;
+  return `${comments.map((comment) => `# ${comment}\n`).join("")}${shown}\n`;
+}
+
+function valueText(value: TomlValue): string {
+  if (typeof value === "number" || typeof value === "boolean") return String(value);
+  if (typeof value === "string") return JSON.stringify(value); // TOML reads every escape that JSON writes
+  return `[\n${value.map((element) => `  ${JSON.stringify(element)},\n`).join("")}]`;
 }

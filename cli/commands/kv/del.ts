@@ -8,7 +8,7 @@ import { usageError } from "../../parser/usage_error.ts";
 import { deleteKey, deleteRange } from "../../../src/client/http/kv_requests.ts";
 import type { Condition, KeyRange } from "../../../src/client/http/kv_requests.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
-import { revisionCondition } from "./condition.ts";
+import { revisionCondition } from "./range.ts";
 import { typedRange } from "./range.ts";
 import { pages } from "./ls.ts";
 import { confirmEveryKey, printUndo, spaceBytes, warnIfUndoExpires } from "./undo.ts";

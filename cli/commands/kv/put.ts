@@ -1,13 +1,15 @@
 /** Implements `proa kv put`: writes one value, optionally with a condition or a lease. */
 import { clientOf } from "../../client/client.ts";
 import type { Context } from "../../context.ts";
-import { typedKey } from "../../input/key_encoding.ts";
-import type { KeyEncoding } from "../../input/key_encoding.ts";
+import { typedKey, type KeyEncoding } from "../../input/key_encoding.ts";
 import { usageError } from "../../parser/usage_error.ts";
-import { typedValue } from "../../input/typed_value.ts";
-import { putKey } from "../../../src/client/http/kv_requests.ts";
-import type { Condition, Hanging } from "../../../src/client/http/kv_requests.ts";
-import { revisionCondition } from "./condition.ts";
+import { putKey, type Condition, type Hanging } from "../../../src/client/http/kv_requests.ts";
+import { revisionCondition } from "./range.ts";
+import { fileBytes } from "../../input/file_bytes.ts";
+import { readFully } from "../../process/descriptors.ts";
+import { typedText } from "../../input/typed_text.ts";
+import { ProaError } from "../../../src/lib/errors.ts";
+import { defaultCommandLimits } from "../../../src/wire/limits.ts";
 
 export interface PutRequest {
   readonly key: string;
@@ -43,3 +45,28 @@ function hangingOf({ ttl, lease }: Pick<PutRequest, "ttl" | "lease">): Hanging {
   if (ttl !== undefined) return { kind: "ttl", ttl: `${ttl}ms` };
   return lease === undefined ? null : { kind: "lease", id: lease };
 }
+
+const stdin = 0;
+const { valueBytesMax } = defaultCommandLimits;
+
+/** The bytes of `text`. Throws TOO_LARGE beyond what nodes accept, without reading further, and USAGE for an unreadable file. */
+export function typedValue(text: string): Uint8Array<ArrayBuffer> {
+  const value =
+    text === "-"
+      ? readFully(stdin, valueBytesMax)
+      : text.startsWith("@")
+        ? fileBytes(text.slice(1), { what: "the value", bytesMax: valueBytesMax, hint: unreadableHint })
+        : typedText(text, notText);
+  if (value !== null && value.length <= valueBytesMax) return value;
+  throw new ProaError("TOO_LARGE", `Cannot put: the value has more than ${valueBytesMax} bytes`, {
+    hint: "split it over several keys",
+  });
+}
+
+const notText = {
+  cannot: "read the value argument",
+  hint: "pass bytes through stdin or a file: proa kv put KEY - or proa kv put KEY @FILE",
+};
+
+const unreadableHint =
+  "@FILE reads a file; pass a value that begins with @ through stdin: printf %s '@…' | proa kv put KEY -";

@@ -1,9 +1,7 @@
 /** The key range that the options select: a prefix, or a start and an end. */
-import { typedBound } from "../../input/key_encoding.ts";
-import type { KeyEncoding } from "../../input/key_encoding.ts";
+import { typedBound, type KeyEncoding } from "../../input/key_encoding.ts";
 import { usageError } from "../../parser/usage_error.ts";
-import { prefixRange } from "../../../src/client/http/kv_requests.ts";
-import type { KeyRange } from "../../../src/client/http/kv_requests.ts";
+import { prefixRange, type KeyRange, type Condition } from "../../../src/client/http/kv_requests.ts";
 
 export interface RangeOptions {
   readonly prefix: string | undefined;
@@ -24,4 +22,9 @@ export function typedRange(request: RangeOptions, verb: string): KeyRange | null
     start: typedBound({ text: start ?? "", encoding, verb }),
     end: end === undefined ? null : typedBound({ text: end, encoding, verb }),
   };
+}
+
+/** Null without a revision. */
+export function revisionCondition(revision: number | undefined): Condition {
+  return revision === undefined ? null : { kind: "revision", revision };
 }

@@ -2,12 +2,14 @@
  * `proa leader show --check`: tests whether the local or a given node is the leader. A majority confirms a positive
  * result, so at most one machine gets it at a time, even in a partition.
  */
+import { lookup } from "node:dns/promises";
+import { networkInterfaces } from "node:os";
+import { BlockList, isIPv6 } from "node:net";
 import { clientOf } from "../../client/client.ts";
 import type { Context } from "../../context.ts";
 import { endpointsOf } from "../../client/endpoints.ts";
 import { knownLeader } from "../../client/cluster_view.ts";
 import { askAll, survey } from "../../client/survey.ts";
-import { endpointsHere } from "../../client/this_machine.ts";
 import type { NodeReport } from "../../../src/client/node_status.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
 
@@ -57,4 +59,25 @@ async function isConfirmed(endpoint: string, { node_id: id }: NodeReport, contex
     if (error instanceof ProaError && error.exit === 3) return false;
     throw error;
   }
+}
+
+/** The `endpoints` (`host:port`) that resolve to a loopback address or to a network interface of this machine. */
+export async function endpointsHere(endpoints: readonly string[]): Promise<readonly string[]> {
+  const own = new BlockList();
+  own.addSubnet("127.0.0.0", 8, "ipv4");
+  for (const address of ["0.0.0.0", "::", "::1"]) own.addAddress(address, familyOf(address));
+  for (const { address } of Object.values(networkInterfaces()).flatMap((addresses) => addresses ?? []))
+    own.addAddress(address.replace(/%.*/, ""), familyOf(address));
+  const areHere = await Promise.all(
+    endpoints.map(async (endpoint) => {
+      const host = endpoint.slice(0, endpoint.lastIndexOf(":")).replace(/^\[(.*)\]$/, "$1");
+      const addresses = await lookup(host, { all: true }).catch(() => []); // a name that does not resolve is not local
+      return addresses.some(({ address }) => own.check(address, familyOf(address)));
+    }),
+  );
+  return endpoints.filter((_, at) => areHere[at]);
+}
+
+function familyOf(address: string): "ipv4" | "ipv6" {
+  return isIPv6(address) ? "ipv6" : "ipv4";
 }

@@ -1,13 +1,17 @@
 /** Resolves the settings of `proa node start`, and then loads the server. */
+import { accessSync, constants, statSync } from "node:fs";
+import { join } from "node:path";
 import { resolveNode, sourcedSettings, valuesOf } from "../../config/resolve.ts";
 import { inheritSettings } from "../../config/remembered.ts";
-import { refuseUnreadableFiles } from "./file_access.ts";
 import type { ConfigFile } from "../../config/config_file.ts";
 import type { NodeSettingValues } from "../../config/node_settings.ts";
 import type { Context } from "../../context.ts";
 import { readIdentityOrExplain } from "../../../src/storage/mod.ts";
 import type { TypedAlone } from "./run.ts";
 import { memoryLimit } from "../../../src/runtime/memory_limit.ts";
+import { ProaError } from "../../../src/lib/errors.ts";
+import { quoteWord } from "../../../src/lib/shell_quote.ts";
+import { hasCode } from "../../../src/lib/system_errors.ts";
 
 interface StartRequest extends Partial<Omit<NodeSettingValues, "tokenFile">>, TypedAlone {
   readonly config: string | undefined;
@@ -36,4 +40,37 @@ export async function startNodeWith(options: StartRequest, context: Context): Pr
 async function configFile(options: StartRequest, { env }: Context): Promise<ConfigFile | null> {
   if ((options.config ?? env["PROA_CONFIG"] ?? "") === "") return null;
   return (await import("../../config/config_file.ts")).configFileOf(options, env);
+}
+
+const names = [
+  "",
+  "identity.json",
+  "security.json",
+  "lock",
+  "raft.db",
+  "raft.db-wal",
+  "raft.db-committed",
+  "snapshots",
+  "pki",
+];
+
+/** Throws LOCAL_RESOURCE with the command that fixes the ownership. Other problems are reported when the files are opened. */
+function refuseUnreadableFiles(data: string): void {
+  const uid = process.getuid?.();
+  for (const path of names.map((name) => join(data, name))) {
+    let owner = uid;
+    try {
+      owner = statSync(path).uid;
+      accessSync(path, constants.R_OK | (path.endsWith(".json") ? 0 : constants.W_OK));
+    } catch (error) {
+      if (!hasCode(error, "EACCES") || uid === undefined || owner === uid) continue;
+      throw new ProaError(
+        "LOCAL_RESOURCE",
+        `Cannot use ${path}: its owner is uid ${owner}, and the node runs as uid ${uid}`,
+        {
+          hint: `run as root: chown -R ${uid} ${quoteWord(data)}`,
+        },
+      );
+    }
+  }
 }

@@ -2,17 +2,19 @@
 import { constants } from "node:os";
 import { isatty } from "node:tty";
 import { isDeepStrictEqual } from "node:util";
+import { spawn, type ChildProcess } from "node:child_process";
 import { libraryClient } from "../../client/library.ts";
 import type { Context } from "../../context.ts";
 import { err } from "../../output/output.ts";
 import { usageError } from "../../parser/usage_error.ts";
-import { HandlerProcesses } from "../../process/handler_processes.ts";
-import { shellLine } from "../../process/process_group.ts";
+import { HandlerProcesses, type HandlerStart, variableBytesMax } from "../../process/handler_processes.ts";
+import { shellLine, exitStatusOf, startedPid } from "../../process/process_group.ts";
 import { inheritedEnvironment } from "../../process/proxy_variables.ts";
-import { ForegroundProcess } from "./foreground_process.ts";
-import { variablesOf, type Naming } from "./variables.ts";
 import { mirror } from "../../../src/client/watch/mirror.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
+import { escapeBytes } from "../../output/escape.ts";
+import { utf8Text } from "../../../src/client/keys/key_text.ts";
+import type { KeyValue } from "../../../src/client/keys/key_value.ts";
 
 interface RunRequest extends Naming {
   readonly cmd: readonly string[];
@@ -149,4 +151,59 @@ class Program {
     this.processes.signal("SIGTERM");
     this.killTimer = setTimeout(() => this.processes.signal("SIGKILL"), this.request.killAfter);
   }
+}
+
+/** The terminal sends these to the whole foreground group. Forwarding them would deliver them twice. */
+const terminalSignals: readonly NodeJS.Signals[] = ["SIGINT", "SIGQUIT", "SIGWINCH"];
+
+/** Runs a program in proa's own process group, so that the program keeps the controlling terminal. */
+class ForegroundProcess {
+  private child: ChildProcess | null = null;
+
+  /** Resolves to the exit status. Throws LOCAL_RESOURCE if the shell cannot be started. */
+  async run({ command, env, stdin }: HandlerStart): Promise<number> {
+    this.child = spawn(command, { shell: true, env, stdio: [stdin, "inherit", "inherit"] });
+    const [status] = await Promise.all([exitStatusOf(this.child), startedPid(this.child)]);
+    return status;
+  }
+
+  signal(signal: NodeJS.Signals): void {
+    if (!terminalSignals.includes(signal)) this.child?.kill(signal);
+  }
+}
+
+interface Naming {
+  readonly envPrefix: string | undefined;
+  readonly keepCase: boolean;
+}
+
+/** Variables that select the code to run, or that the shell resets. A key such as app/path must not set one by accident. */
+const reserved = /^(?:PATH|PWD|IFS|BASH_ENV|LD_(?:PRELOAD|LIBRARY_PATH|AUDIT)|DYLD_\w+)$/;
+
+/** Throws USAGE, naming a key that cannot be a variable. */
+function variablesOf(
+  items: readonly KeyValue[],
+  prefix: string,
+  { envPrefix = "", keepCase }: Naming,
+): ReadonlyMap<string, string> {
+  const variables = new Map<string, string>();
+  const keys = new Map<string, Uint8Array>();
+  for (const { key, value } of items) {
+    const invalid = (reason: string): ProaError =>
+      new ProaError("USAGE", `Cannot pass ${escapeBytes(key)} as a variable: ${reason}`);
+    if (value.length === 0 && key.at(-1) === 0x2f) continue; // a directory marker
+    const words = Buffer.from(key).toString().slice(prefix.length).replace(/^\//, "").replace(/\W/gu, "_");
+    if (words === "") throw invalid("no name is left without the prefix");
+    const name = (envPrefix + (keepCase ? words : words.toUpperCase())).replace(/^\d/, "_$&");
+    if (reserved.test(name)) throw invalid(`${name} is reserved; rename the key, or use --env-prefix`);
+    const other = keys.get(name);
+    if (other !== undefined) throw invalid(`${escapeBytes(other)} also gives ${name}`);
+    if (name.length + value.length > variableBytesMax)
+      throw invalid(`a variable has at most ${variableBytesMax} bytes`);
+    const text = utf8Text(value);
+    if (text === null || text.includes("\0")) throw invalid("its value is not text");
+    keys.set(name, key);
+    variables.set(name, text);
+  }
+  return variables;
 }

@@ -5,13 +5,13 @@ import { createInterface, type Interface } from "node:readline";
 import type { CommandOutline } from "../../context.ts";
 import { errorReport } from "../../output/error_report.ts";
 import { err, out } from "../../output/output.ts";
-import { splitWords } from "../../input/shell_words.ts";
 import { terminalColumns } from "../../parser/terminal.ts";
 import { complete } from "./completion.ts";
 import { promptHelp } from "../demo/prompt_help.ts";
 import { exitStatusOf } from "../../process/process_group.ts";
 import { assert } from "../../../src/lib/assert.ts";
 import { replaceFile } from "../../../src/host/state_file.ts";
+import { ProaError } from "../../../src/lib/errors.ts";
 
 export interface PromptOptions {
   /** The available commands. */
@@ -199,4 +199,36 @@ function withCluster(words: readonly string[], directory: string): readonly stri
   if (shorthands.includes(first)) return ["demo", first, "--dir", directory, ...words.slice(1)];
   if (first === "demo" && second !== "") return ["demo", second, "--dir", directory, ...others];
   return words;
+}
+
+/**
+ * The words of `line`. Text in single quotes is literal. In double quotes and outside of quotes, a backslash escapes
+ * the next character. Throws USAGE for an unclosed quote.
+ */
+export function splitWords(line: string): readonly string[] {
+  const words: string[] = [];
+  let word: string | null = null;
+  let quote: string | null = null;
+  for (let at = 0; at < line.length; at++) {
+    const character = line.charAt(at);
+    if (character === quote) {
+      quote = null;
+    } else if (quote === null && (character === "'" || character === '"')) {
+      quote = character;
+      word ??= "";
+    } else if (character === "\\" && quote !== "'" && at + 1 < line.length) {
+      word = (word ?? "") + line.charAt(++at);
+    } else if (quote === null && /\s/.test(character)) {
+      if (word !== null) words.push(word);
+      word = null;
+    } else {
+      word = (word ?? "") + character;
+    }
+  }
+  if (quote !== null) {
+    throw new ProaError("USAGE", `Cannot read the line: a ${quote} is not closed`, {
+      hint: `close it, or write \\${quote}`,
+    });
+  }
+  return word === null ? words : [...words, word];
 }

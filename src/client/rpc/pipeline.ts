@@ -4,15 +4,12 @@ import { ByteWriter } from "../../lib/byte_writer.ts";
 import { Deadlines } from "../../lib/deadlines.ts";
 import { CorruptError, ProaError } from "../../lib/errors.ts";
 import { RingQueue } from "../../lib/ring_queue.ts";
-import { defaultCommandLimits, onceProblem, readResult } from "../../wire/mod.ts";
-import type { RpcResponse } from "../../wire/mod.ts";
+import { defaultCommandLimits, onceProblem, readResult, type RpcResponse, type RequestId } from "../../wire/mod.ts";
 import { abortReason, closedError, damagedAnswer, noNodeServes, unknownOutcome, unreachable } from "../call_errors.ts";
 import type { Operation } from "../operation.ts";
 import { outcomeError } from "../outcomes.ts";
 import { failureOf, type RpcOutcome } from "./connection.ts";
-import { Frame, frameBytesMax } from "./frame.ts";
-import type { Call } from "./frame.ts";
-import { RequestIds } from "./request_ids.ts";
+import { Frame, frameBytesMax, type Call } from "./frame.ts";
 import type { ClientClock, Route, Router } from "./router.ts";
 import { attemptTimeoutMs, backoffMs, nodeTimeoutMsMax } from "../retry.ts";
 
@@ -321,4 +318,31 @@ function onAbort(signal: AbortSignal, abort: () => void): () => void {
 /** The lost attempts of `call`, followed by `last`, for an error message. */
 function triedOf({ frame }: Call, last: string): readonly string[] {
   return [...(frame?.attempts.lost ?? []), last];
+}
+
+/** A new session starts after this many entries, because the store is more likely to have forgotten an old one. */
+const entriesMax = 1000;
+
+/** Generates the request ids of one client's writes (rule C1): a unique session name and an increasing number. */
+class RequestIds {
+  private readonly session: string;
+  private born = -Infinity;
+  private lastSeq = 0;
+
+  constructor() {
+    const name = crypto.getRandomValues(new Uint8Array(10));
+    this.session = Array.from(name, (byte) => byte.toString(16).padStart(2, "0")).join("");
+  }
+
+  /** A new request id. `appliedIndex` is the latest applied index that a node reported. */
+  next(appliedIndex: number): RequestId {
+    if (Math.abs(appliedIndex - this.born) > entriesMax) this.born = appliedIndex;
+    return { born: this.born, session: this.session, seq: ++this.lastSeq };
+  }
+
+  /** Like {@link next}, but starts a new session. Used after a request was rejected because of its session. */
+  renewed(appliedIndex: number): RequestId {
+    this.born = appliedIndex;
+    return this.next(appliedIndex);
+  }
 }

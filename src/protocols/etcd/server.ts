@@ -18,7 +18,6 @@ import { Compactions } from "./compactions.ts";
 import { counted } from "./counted.ts";
 import { electionService } from "./election_service.ts";
 import { FeatureLevel } from "./feature_level.ts";
-import { healthService } from "./health_service.ts";
 import { intercepted } from "./interceptors.ts";
 import { forbidden, JsonGateway } from "./json_gateway.ts";
 import { kvService } from "./kv_service.ts";
@@ -30,11 +29,12 @@ import { Members } from "./members.ts";
 import { etcdMetrics } from "./metrics.ts";
 import { PeerSamples } from "./peer_samples.ts";
 import { answerPlainPath, type PlainPort } from "./plain_paths.ts";
-import { grpcMethodOf, type Rpc } from "./rpc.ts";
+import { grpcMethodOf, type Rpc, asProbe, unary } from "./rpc.ts";
 import { type EtcdOptions, etcdSettings, messageBytesMaxOf } from "./settings.ts";
 import { StartupGate } from "./startup_gate.ts";
 import { Traffic } from "./traffic.ts";
 import { watchService } from "./watch_service.ts";
+import { enumeration, message, string } from "./proto/schema.ts";
 
 const http2Limits = {
   streamsMax: 10_000,
@@ -236,4 +236,18 @@ function admit(context: ServiceContext, client: ClientConnection, check: () => v
 function refusalOf(error: ProaError | null): { readonly code: number; readonly message: string } | null {
   const code = error?.code === "NO_LEADER" ? grpcCodes.unavailable : grpcCodes.permissionDenied;
   return error === null ? null : { code, message: `etcdserver: ${error.message}` };
+}
+
+const HealthCheckRequest = message({ service: string(1) });
+const HealthCheckResponse = message({ status: enumeration(1, ["UNKNOWN", "SERVING", "NOT_SERVING"]) });
+
+/** The gRPC health service, which etcd also serves. Load balancers use it. */
+function healthService(): readonly Rpc[] {
+  return [
+    asProbe(
+      unary(["/grpc.health.v1.Health/Check"], HealthCheckRequest, HealthCheckResponse, async (_, { context }) => ({
+        status: context.cluster.node.view(0).ready ? 1 : 2,
+      })),
+    ),
+  ];
 }

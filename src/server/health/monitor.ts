@@ -6,11 +6,11 @@ import { type Entry, type GroupId, type HealthReport, membersOf, type Millis, ty
 import type { Quarantine } from "../../storage/mod.ts";
 import { Capacity, type Resources } from "./capacity.ts";
 import type { GuardedTransport } from "./guarded_transport.ts";
-import { handOverSpaces } from "./handover.ts";
 import { HashCheck } from "./hash_check.ts";
-import { HistoryRelief } from "./history_relief.ts";
 import { Incarnations } from "./incarnations.ts";
 import { decodeReport, encodeReport, type HashSample, type Report } from "./report.ts";
+import { ByteWriter } from "../../lib/byte_writer.ts";
+import { levelOf, writeCompact } from "../../wire/mod.ts";
 
 export interface MonitorOptions extends Resources {
   readonly transport: GuardedTransport;
@@ -334,4 +334,45 @@ function isSame(a: Alarm, b: Alarm): boolean {
 
 function without(alarms: readonly Alarm[], others: readonly Alarm[]): readonly Alarm[] {
   return alarms.filter((alarm) => !others.some((other) => isSame(alarm, other)));
+}
+
+/**
+ * A node whose access policy is out of date serves no request, so it hands the spaces that it leads to other voters.
+ * `policies` has the policy stamp of each reachable peer that has caught up.
+ */
+function handOverSpaces(node: Node, policies: ReadonlyMap<NodeId, number>): void {
+  const newest = Math.max(0, ...policies.values());
+  const isCutOff = node.view(0).leader === null && newest > node.rules(0).revision;
+  if (node.catchUpOf(0) === "current" && !isCutOff) return;
+  for (const group of node.ledGroups) {
+    const { role, membership } = node.inspect(group);
+    if (group === 0 || role.kind !== "leader" || role.transfer !== null) continue;
+    const to = membership.voters.find((id) => policies.get(id) === newest && role.progress.get(id)?.isLost === false);
+    if (to !== undefined) node.transferLeader(group, to, () => undefined); // the next report repeats a failed transfer
+  }
+}
+
+/** A smaller history is kept: compacting it would cancel watches and free almost nothing. */
+const historyBytesMin = 256 * 1024;
+
+/** Deleting a key only moves its value into the history. During a disk or memory alarm, the leader compacts that history. */
+class HistoryRelief {
+  /** The revisions at the previous call. Compacting only that far gives watchers time to receive recent events. */
+  private revisions: ReadonlyMap<GroupId, number> = new Map();
+
+  constructor(private readonly node: Node) {}
+
+  /** Called about once a second with the groups that this node leads and that are under an alarm. */
+  run(groups: readonly GroupId[]): void {
+    const { node } = this;
+    for (const group of groups) {
+      const { memory, rules, level } = node.storeOf(group);
+      const revision = this.revisions.get(group);
+      if (revision === undefined || memory.history < Math.max(historyBytesMin, memory.data / 20)) continue;
+      const command = new ByteWriter(16);
+      writeCompact(command, revision, { retain: level >= levelOf.etcd });
+      node.write(group, { commands: command.take(), count: 1, stamp: rules.stamp }, () => undefined);
+    }
+    this.revisions = new Map(groups.map((group) => [group, node.storeOf(group).revision]));
+  }
 }

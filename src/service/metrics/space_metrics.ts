@@ -2,7 +2,8 @@
 import { snakeCase } from "../cluster/status_json.ts";
 import type { Metric, Readings, ReplicaReadings } from "./metric.ts";
 import type { Sample } from "./sample.ts";
-import { toleratedFailures } from "./tolerated_failures.ts";
+import { replicating, spareVoters } from "../../api/cluster_health.ts";
+import type { NodeStatus } from "../../store/groups/mod.ts";
 
 const leadership: readonly Metric<ReplicaReadings>[] = [
   {
@@ -241,4 +242,9 @@ function ofFollowers(
       const value = valueOf(peer);
       return value === null ? [] : [{ labels: { peer: peer.id }, value }];
     });
+}
+
+/** Null on any node but the leader. */
+export function toleratedFailures(status: Pick<NodeStatus, "role" | "node_id" | "members" | "peers">): number | null {
+  return status.role === "leader" ? Math.max(0, spareVoters(status.members, replicating(status))) : null;
 }

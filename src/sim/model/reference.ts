@@ -16,6 +16,9 @@ import {
   payloadCursor,
   payloadStamp,
   requestIdText,
+  type RulesChange,
+  type Space,
+  type SpaceChange,
 } from "../../wire/mod.ts";
 import { type CommandAnswer, describeAnswer } from "../workload/answers.ts";
 import { type Command, commandAt, describeCommand, sameCommand, valuesOf } from "../workload/commands.ts";
@@ -23,8 +26,6 @@ import type { Query } from "../workload/operations.ts";
 import { describePast, type PastQuery } from "../workload/past_queries.ts";
 import { ReferenceLeases } from "./reference_leases.ts";
 import { pastText } from "./reference_past.ts";
-import { ReferenceRules } from "./reference_rules.ts";
-import { ReferenceSpaces } from "./reference_spaces.ts";
 import { ReferenceStore } from "./reference_store.ts";
 import { describeFound, type FoundKey, type ValueId } from "../workload/versions.ts";
 import { check } from "../run/violation.ts";
@@ -238,4 +239,64 @@ export class Reference {
 function isOfLeader(cursor: CommandCursor): boolean {
   if (cursor.kind !== "lease") return cursor.kind === "compact" || cursor.kind === "level";
   return ["expire", "checkpoint"].includes(decodeLease(cursor.body()).kind);
+}
+
+/**
+ * Decides which commands the access rules let take effect. An independent model of src/auth/rules.ts, covering the
+ * changes that the "rules" fault makes.
+ */
+class ReferenceRules {
+  private revision = 0;
+  private hasUser = false;
+  private isEnforced = false;
+
+  /** Whether commands authorized under the rules revision `stamp` must be authorized again. */
+  isOutdated(stamp: number): boolean {
+    return this.isEnforced && stamp !== this.revision;
+  }
+
+  /** Applies the changes of one command, unless they conflict with the current state. */
+  change(changes: readonly RulesChange[]): void {
+    const isPossible = changes.every(({ kind }) => {
+      if (kind === "addUser") return !this.hasUser;
+      if (kind === "enable") return !this.isEnforced;
+      if (kind === "disable") return this.isEnforced;
+      return this.hasUser || changes.length > 1;
+    });
+    if (!isPossible) return;
+    this.revision++;
+    for (const { kind } of changes) {
+      if (kind === "addUser") this.hasUser = true;
+      if (kind === "enable") this.isEnforced = true;
+      if (kind === "disable") this.isEnforced = false;
+    }
+  }
+}
+
+/** The space directory according to the log: an independent model of src/store/spaces.ts. */
+class ReferenceSpaces {
+  private readonly names = new Map<number, string>();
+  private made = 0;
+  /** The directory from each index on, newest last. */
+  private readonly directories: { readonly index: Index; readonly text: string }[] = [];
+
+  change(change: SpaceChange, index: Index): void {
+    const { names } = this;
+    if (change.kind === "remove") names.delete(change.id);
+    else if (change.kind === "create" && ![...names.values()].includes(change.name))
+      names.set(++this.made, change.name);
+    this.directories.push({ index, text: textOf(names) });
+  }
+
+  /** C5: checks the list of a node that has applied up to `index`. */
+  checkList(index: Index, list: readonly Space[]): void {
+    if (list.length === 0 && this.made === 0) return;
+    const expected = this.directories.findLast((directory) => directory.index <= index)?.text ?? "";
+    const told = textOf(list.map(({ id, name }) => [id, name] as const));
+    check(told === expected, "C5", () => `the spaces at ${index} are "${told}", not "${expected}" (C5)`);
+  }
+}
+
+function textOf(spaces: Iterable<readonly [number, string]>): string {
+  return Array.from(spaces, ([id, name]) => `${id}:${name}`).join(" ");
 }

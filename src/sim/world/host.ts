@@ -6,13 +6,12 @@ import { assert } from "../../lib/assert.ts";
 import { CorruptError, ProaError } from "../../lib/errors.ts";
 import type { Random } from "../../lib/random.ts";
 import type { Node } from "../../store/groups/mod.ts";
-import type { GroupId, NodeId, RaftState } from "../../raft/mod.ts";
+import type { GroupId, NodeId, RaftState, EntryId } from "../../raft/mod.ts";
 import { between, happens, streamOf } from "../run/random_draws.ts";
 import { describeWrite } from "./describe.ts";
 import { parseSnapshotName } from "../../storage/mod.ts";
 import { SimDisk } from "./disk.ts";
 import { Incarnation } from "./incarnation.ts";
-import { MachineDisks } from "./machine_disks.ts";
 import type { Packet } from "./network.ts";
 import type { Surroundings } from "./surroundings.ts";
 import { check } from "../run/violation.ts";
@@ -311,5 +310,39 @@ export class Host {
 
   private maybeDie(): void {
     if (happens(this.random, this.suddenDeath)) throw new PowerCutError("the power failed");
+  }
+}
+
+/** The successive disks of one machine. The contents of lost disks are kept for the checks only. */
+class MachineDisks {
+  /** The last one is in use. */
+  private readonly disks: SimDisk[] = [];
+
+  /** `make` creates an empty disk. Disks are numbered from 1. */
+  constructor(private readonly make: (number: number) => SimDisk) {
+    this.replace();
+  }
+
+  get current(): SimDisk {
+    const disk = this.disks.at(-1);
+    assert(disk !== undefined, "a machine has a disk");
+    return disk;
+  }
+
+  get lostOne(): boolean {
+    return this.disks.length > 1;
+  }
+
+  /** Replaces the disk in use with an empty one. The machine must be down. */
+  replace(): void {
+    this.disks.push(this.make(this.disks.length + 1));
+  }
+
+  /**
+   * Whether `entry` is durable on any of the disks, lost or not. An acknowledgement counts until another node can know
+   * of the loss.
+   */
+  everHeld(group: GroupId, { index, term }: EntryId): boolean {
+    return this.disks.some((disk) => disk.durableOf(group).terms[index - 1] === term);
   }
 }

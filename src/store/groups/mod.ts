@@ -6,8 +6,8 @@
  * | the node and its settings | `node.ts`, `ports.ts`, `config.ts`, `options.ts` |
  * | the interface for the service layer | `service.ts`, `status.ts`, `metrics.ts` |
  * | the store as the driver's state machine | `store_machine.ts` |
- * | compaction and lease expiry | `housekeeping.ts`, `page_holds.ts`, `lease_keeper.ts` |
- * | one group per space | `hosted_groups.ts`, `space_keeper.ts`, `space_members.ts`, `node_heartbeats.ts` |
+ * | compaction and lease expiry | `store_machine.ts`, `page_holds.ts`, `lease_keeper.ts` |
+ * | one group per space | `hosted_groups.ts`, `space_keeper.ts`, `space_reconciler.ts`, `node_heartbeats.ts` |
  */
 export type { LeaseIndex, RangeCursor } from "../mod.ts";
 export { targetOf } from "../../driver/mod.ts";

@@ -18,9 +18,16 @@ import {
   writeDatagramHead,
 } from "./datagram.ts";
 import { safeDatagramBytes, smallerDatagram, type LinkLimits } from "./limits.ts";
-import { DatagramSeries } from "./series.ts";
-import { readGreeting, readSections, writeAck, writeBye, writeHello } from "./sections.ts";
-import type { Ack, Hello, Section } from "./sections.ts";
+import {
+  readGreeting,
+  readSections,
+  writeAck,
+  writeBye,
+  writeHello,
+  type Ack,
+  type Hello,
+  type Section,
+} from "./sections.ts";
 import { Greeter, type Greeting } from "./greeter.ts";
 import type { OutPiece } from "./lane.ts";
 import { Outbox } from "./outbox.ts";
@@ -356,5 +363,30 @@ export class DatagramLink {
     const { current } = this.sessions;
     if (this.ackAt < Infinity && current !== null) writeAck(this.writer, current.come);
     this.ackAt = Infinity;
+  }
+}
+
+/**
+ * Makes every outgoing datagram unique, by a random `boot` and an increasing number.
+ *
+ * No nonce is used twice. A datagram's key is derived from the sender, receiver, cluster and `boot`, and its nonce is
+ * its number (see `KeySeal`). Both values come only from a series, whose only operation is {@link next}: it cannot be
+ * rewound or copied, or adopt another's `boot`. Restarting the count therefore means a new `boot` and a new key. A link
+ * keeps one series across all sessions, datagram sizes and addresses of its peer. A new link, endpoint, socket or
+ * process creates a new series, so no state is kept for a removed peer. To the peer, a new link looks like a restarted
+ * node.
+ */
+class DatagramSeries {
+  readonly boot: number;
+  private last = 0;
+
+  /** `randomNumber` returns an integer above 0 and below 2^53, and repeats one only by chance. */
+  constructor(randomNumber: () => number) {
+    this.boot = randomNumber();
+  }
+
+  /** The unique identity of the next datagram. */
+  next(): Pick<DatagramHead, "boot" | "number"> {
+    return { boot: this.boot, number: ++this.last };
   }
 }

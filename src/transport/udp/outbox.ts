@@ -4,7 +4,7 @@
  */
 import type { ByteWriter } from "../../lib/byte_writer.ts";
 import { Congestion } from "./congestion.ts";
-import type { LinkLimits } from "./limits.ts";
+import { type LinkLimits, safeDatagramBytes } from "./limits.ts";
 import {
   type Ack,
   ackBytesMax,
@@ -14,7 +14,6 @@ import {
   writeFloor,
   writePiece,
 } from "./sections.ts";
-import { HoleWatch } from "./hole_watch.ts";
 import { Lane, pieceBytes, sectionOf, type OutPiece } from "./lane.ts";
 import type { TransportCounters } from "../transport.ts";
 
@@ -240,5 +239,35 @@ export class Outbox {
 
   private laneOf({ frame }: OutPiece): Lane {
     return frame.isOrdered ? this.bulk : this.urgent;
+  }
+}
+
+/**
+ * This many consecutive losses of large datagrams, while others arrive, are unlikely within a minute even at 33% loss.
+ */
+const lostInRow = 12;
+
+/**
+ * Detects an MTU black hole on the path to a peer: every large datagram is lost while later ones arrive. It reports
+ * nothing if all sizes are lost, or if a large datagram arrives.
+ */
+class HoleWatch {
+  /** The numbers of the latest large datagrams that were declared lost since one last arrived. */
+  private lost: number[] = [];
+
+  onLost({ number, datagramBytes }: { readonly number: number; readonly datagramBytes: number }): void {
+    if (datagramBytes <= safeDatagramBytes) return;
+    this.lost.push(number);
+    if (this.lost.length > lostInRow) this.lost.shift();
+  }
+
+  onArrived({ datagramBytes }: { readonly datagramBytes: number }): void {
+    if (datagramBytes > safeDatagramBytes) this.lost = [];
+  }
+
+  /** Whether `ack` confirms a black hole. A large datagram that was merely late disproves it. */
+  isFound(ack: Ack): boolean {
+    if (this.lost.some((number) => isAcknowledged(ack, number))) this.lost = [];
+    return this.lost.length === lostInRow && this.lost.every((number) => number < ack.highest);
   }
 }

@@ -5,8 +5,8 @@ import { useLayoutEffect, useRef } from "preact/hooks";
 import { type Happening, happenings, type Topic, wantsSteps } from "./events.ts";
 import { Badge } from "./node_table.tsx";
 import { goTo, latest, memoryMs, moment, samples, stillEnd, togglePause, view } from "./state.ts";
-import { lanesOf } from "./lanes.ts";
 import { clock, duration } from "./texts.ts";
+import type { Sample } from "./shapes.ts";
 
 type Filter = Topic | "all" | "steps";
 
@@ -208,4 +208,48 @@ function groupsOf(
     else groups.push({ key: event.key, term: event.term, events: [event] });
   }
   return groups;
+}
+
+interface Span {
+  readonly kind: "leads" | "stale" | "down";
+  readonly term: number;
+  readonly from: number;
+  readonly to: number;
+}
+
+interface Lane {
+  readonly id: number;
+  readonly spans: readonly Span[];
+}
+
+/** Computes from samples when each node was leader or unreachable. Pure. */
+function lanesOf(
+  samples: readonly Sample[],
+  { ids, start, end }: { readonly ids: readonly number[]; readonly start: number; readonly end: number },
+): readonly Lane[] {
+  const shown = samples.filter(({ at }) => at >= start && at <= end);
+  return ids.map((id) => ({ id, spans: spansOf(shown, id) }));
+}
+
+function spansOf(samples: readonly Sample[], id: number): readonly Span[] {
+  const spans: { kind: Span["kind"]; term: number; from: number; to: number }[] = [];
+  samples.forEach((sample, at) => {
+    const now = stateAt(sample, id);
+    if (now === null) return;
+    const to = samples[at + 1]?.at ?? sample.at;
+    const last = spans.at(-1);
+    if (last !== undefined && last.kind === now.kind && last.term === now.term && last.to === sample.at) last.to = to;
+    else spans.push({ ...now, from: sample.at, to });
+  });
+  return spans;
+}
+
+function stateAt({ nodes }: Sample, id: number): Pick<Span, "kind" | "term"> | null {
+  const reply = nodes.find((node) => node.id === id);
+  if (reply === undefined) return null;
+  if (reply.status === null) return { kind: "down", term: 0 };
+  const { role, term } = reply.status;
+  if (role !== "leader") return null;
+  const isStale = nodes.some(({ status }) => status?.role === "leader" && status.term > term);
+  return { kind: isStale ? "stale" : "leads", term };
 }

@@ -1,7 +1,7 @@
 /** What is kept for clients that read page by page: for how long, how much, and at which nodes. */
 import { expect, test } from "bun:test";
 import { Store } from "../../../src/store/mod.ts";
-import { Housekeeping } from "../../../src/store/groups/housekeeping.ts";
+import { Housekeeping } from "../../../src/store/groups/store_machine.ts";
 import { PageHolds } from "../../../src/store/groups/page_holds.ts";
 import { apply, put } from "../driver.ts";
 
