@@ -28,7 +28,7 @@ function hasTitle(text: string, rule: string): boolean {
   return new RegExp(`^ *(?:test|describe)(?:\\.skipIf\\(.*\\)|\\S*)\\(\\s*["'\`].*\\b${rule}\\b`, "m").test(text);
 }
 
-test("every rule has one row", () => {
+test("every rule has exactly one row", () => {
   const expected = Object.entries(kinds).flatMap(([kind, count]) =>
     Array.from({ length: count }, (_, position) => `${kind}${position + 1}`),
   );
@@ -36,7 +36,7 @@ test("every rule has one row", () => {
   expect(rows.filter(({ statement, tests }) => statement === "" || tests === "")).toEqual([]);
 });
 
-test("every rule that the sources cite is explained", () => {
+test("every rule cited in the sources is documented", () => {
   const explained = new Set([...page.matchAll(/^\| ([A-Z]\d+) +\|/gm)].map(([, rule = ""]) => rule));
   const cited = ["src", "cli", "test", "scripts"].flatMap((folder) =>
     readdirSync(join(root, folder), { recursive: true, encoding: "utf8" })
@@ -47,8 +47,8 @@ test("every rule that the sources cite is explained", () => {
   expect([...new Set(cited)].filter((rule) => !explained.has(rule))).toEqual([]);
 });
 
-describe("what the page claims exists", () => {
-  test("every test: one whose title names the rule, or the one that the page names", () => {
+describe("references in docs/internals/correctness.md", () => {
+  test("every referenced test exists, by its title or by the rule id in a title", () => {
     const missing = rows.flatMap(({ rule, tests }) =>
       tests.split("<br>").flatMap((cell) => {
         const [, file = "", title] = /^`([^`]+_test\.ts)`(?:: (.+))?$/.exec(cell) ?? [];
@@ -60,7 +60,7 @@ describe("what the page claims exists", () => {
     expect(missing).toEqual([]);
   });
 
-  test("every mutant that it names", () => {
+  test("every referenced mutant exists", () => {
     const names = new Set(mutants.map(({ name }) => name));
     const claimed = rows.flatMap(({ bugs }) => (bugs === "" ? [] : bugs.split("<br>")));
     expect(claimed.filter((name) => !names.has(name))).toEqual([]);

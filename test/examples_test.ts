@@ -1,4 +1,4 @@
-/** The programs under examples/ do what they are there to show, on one node. */
+/** The programs under examples/ work as described, on one node. */
 import { expect, test } from "bun:test";
 import { spawn } from "node:child_process";
 import { dirname, join } from "node:path";
@@ -72,7 +72,7 @@ function printed(program: Program, line: string): Promise<void> {
   return until(`it prints ${line}`, async () => program.lines().includes(line));
 }
 
-test("configuration is followed from what is there on", () =>
+test("the configuration example loads the existing keys and follows changes", () =>
   onNode(async ({ client, run }) => {
     await client.put("config/greeting", "hello");
     const program = run("config_reload.ts");
@@ -83,7 +83,7 @@ test("configuration is followed from what is there on", () =>
     await printed(program, 'configuration: {"size":"3"}');
   }));
 
-test("one worker leads, and another when the first is gone", () =>
+test("one worker is the leader, and another takes over when the first exits", () =>
   onNode(async ({ client, run }) => {
     const first = run("leader_worker.ts", "first");
     await printed(first, "first leads");
@@ -95,7 +95,7 @@ test("one worker leads, and another when the first is gone", () =>
     await printed(second, "second leads");
   }));
 
-test("each job of the queue is done once, by a program or a script", () =>
+test("each queued job is processed once, by a program or a script", () =>
   onNode(async ({ client, run }) => {
     expect(await run("job_queue.ts", "add", "one", "two words", "it's").ended).toBe(0);
     const script = run("job_worker.sh");
@@ -109,7 +109,7 @@ test("each job of the queue is done once, by a program or a script", () =>
     expect(done.toSorted()).toEqual(jobs.map((job) => `doing ${job}`));
   }));
 
-test("a limit holds for all callers together, and the window ends by itself", () =>
+test("the rate limit is shared by all callers, and its window expires through a lease", () =>
   onNode(async ({ client, run }) => {
     const callers = [
       run("rate_limiter.ts", "ada", "5", "3600000", "4"),

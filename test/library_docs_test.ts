@@ -25,7 +25,7 @@ function promised(code: string): string {
     .join("");
 }
 
-test("the examples of the guides print what they promise", async () => {
+test("the examples in the guides print their documented output", async () => {
   expect(examples.length).toBeGreaterThan(6);
   await inTempDirectory(async (directory) => {
     const ports = [await freePort(), await freePort(), await freePort(), await freePort()] as const;
@@ -61,7 +61,7 @@ test("no example has a using declaration, which is a syntax error on Node.js 22"
   expect([...examples, ...programs].filter((code) => /\busing \w+ =/.test(code))).toEqual([]);
 });
 
-test("startNode says what is wrong before it starts anything", async () => {
+test("startNode reports invalid options before it starts anything", async () => {
   const servers = "1,127.0.0.1:1,127.0.0.1:2";
   const timings = { electionTimeoutMs: 60, heartbeatMs: 30 };
   for (const [options, message] of [

@@ -1,4 +1,4 @@
-/** A node that others can reach says so when nothing keeps strangers from its replicate port. */
+/** A node warns if its replication port is reachable from the network without authentication. */
 import { randomBytes } from "node:crypto";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -16,7 +16,7 @@ for (const [host, hasKey, warns] of [
   ["127.0.0.1", false, false],
   ["127.0.0.2", false, false],
 ] as const) {
-  test(`a node on ${host} ${hasKey ? "with" : "without"} a key ${warns ? "warns" : "says nothing"}`, async () => {
+  test(`a node on ${host} ${hasKey ? "with" : "without"} a key ${warns ? "warns" : "does not warn"}`, async () => {
     await inTempDirectory(async (directory) => {
       const lines: string[] = [];
       const write = (line: string): void => void lines.push(line);

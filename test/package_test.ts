@@ -1,4 +1,4 @@
-/** What package.json promises to those who install proa, as far as that can be seen without installing it. */
+/** Checks of package.json that need no installation. */
 import { expect, test } from "bun:test";
 import { spawnSync } from "node:child_process";
 import { existsSync, readdirSync, readFileSync } from "node:fs";
@@ -19,7 +19,7 @@ interface Manifest {
 
 const manifestOf = (folder: string): Manifest => JSON.parse(readFileSync(join(root, folder, "package.json"), "utf8"));
 
-test("what it depends on supports every Node.js that it does", () => {
+test("every dependency supports the Node.js versions that the package supports", () => {
   const { dependencies, engines } = manifestOf(".");
   const ranges = Object.keys(dependencies).map((name) => [name, manifestOf(join("node_modules", name)).engines?.node]);
   const newer = ranges.filter(
@@ -28,7 +28,7 @@ test("what it depends on supports every Node.js that it does", () => {
   expect(newer).toEqual([]);
 });
 
-test("each entry is compiled from a file that is there", () => {
+test("every entry point has an existing source file", () => {
   const { exports, bin } = manifestOf(".");
   const paths = Object.values(exports).flatMap((entry) => (typeof entry === "string" ? [] : Object.values(entry)));
   const sources = [bin, ...paths].map((path) =>
@@ -53,7 +53,7 @@ test("the package includes every file that its README and docs link to", () => {
   expect(targets.filter((path) => !included.some((entry) => `${path}/`.startsWith(`${entry}/`)))).toEqual([]);
 });
 
-test("a client alone stays under 60 kB when it is bundled and compressed", () => {
+test("the client bundle is under 60 kB when minified and gzipped", () => {
   const build = ["build", join(root, "src", "connect.ts"), "--target=node", "--minify"];
   const { stdout } = spawnSync(process.execPath, build, { maxBuffer: 10_000_000 });
   expect(stdout.length).toBeGreaterThan(10_000);

@@ -13,7 +13,7 @@ const root = join(import.meta.dirname, "..");
 const example = (name: string): string => join(root, "examples", "raft", name);
 
 test(
-  "the counter survives kill -9 of each replica and of all, and a fourth joins by snapshot",
+  "the counter survives kill -9 of one or all replicas, and a fourth replica joins by snapshot",
   () => inTempDirectory((directory) => followCounterTutorial([[process.execPath, example("counter.ts")]], directory)),
   120_000,
 );
@@ -71,7 +71,7 @@ for (const [bug, find, replacement, report] of [
   );
 }
 
-test("the guide shows the examples as they are", () => {
+test("the guide's listings match the example files", () => {
   const guide = readFileSync(join(root, "docs", "guides", "state_machines.md"), "utf8");
   for (const name of ["counter.ts", "ledger_simulation.ts"])
     expect(guide).toContain(readFileSync(example(name), "utf8"));

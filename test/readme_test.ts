@@ -1,4 +1,4 @@
-/** The commands of the README, in their order, in a shell and on the cluster that the first of them starts. */
+/** Runs the README's commands in order in a shell, against the cluster that the first command starts. */
 import { expect, test } from "bun:test";
 import { spawnSync } from "node:child_process";
 import { existsSync, readFileSync } from "node:fs";
@@ -31,7 +31,7 @@ function adapted(line: string, service: string): string {
 proaBinary();
 
 test.skipIf(!hasNpm)(
-  `the README's commands end as it says${hasNpm ? "" : " (no npm here)"}`,
+  `the README's commands exit with the documented statuses${hasNpm ? "" : " (npm not installed)"}`,
   async () => {
     const [start, ...others] = commands;
     expect(start?.line).toBe("npm start");

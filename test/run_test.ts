@@ -1,4 +1,4 @@
-/** scripts/run.mjs, what `npm start` calls, with small programs in place of npm, Bun and proa: it installs, and it ends as they end. */
+/** scripts/run.mjs, which `npm start` calls, with stubs for npm, Bun and proa: installation, signals and exit statuses. */
 import { describe, expect, test } from "bun:test";
 import { spawn, spawnSync, type ChildProcessByStdio } from "node:child_process";
 import { once } from "node:events";
@@ -87,18 +87,18 @@ async function readUntil(stream: Readable, text: string | null): Promise<string>
 }
 
 function testScene(name: string, body: (scene: Scene) => Promise<void>): void {
-  test.skipIf(!hasNode)(`${name}${hasNode ? "" : " (no Node.js here)"}`, () => inScene(body), 30_000);
+  test.skipIf(!hasNode)(`${name}${hasNode ? "" : " (Node.js not installed)"}`, () => inScene(body), 30_000);
 }
 
 describe("run.mjs", () => {
-  testScene("builds and starts the demo, with the arguments that it was given", async ({ home, start }) => {
+  testScene("builds and starts the demo with the given arguments", async ({ home, start }) => {
     const child = start(["start", "--nodes", "5"]);
     expect(await readUntil(child.stdout, "\n")).toBe("demo demo --nodes 5\n");
     expect(await readUntil(child.stderr, "build.ts\n")).toBe("bun scripts/build_page.ts\nbun scripts/build.ts\n");
     expect(fs.existsSync(join(home, "npm-called"))).toBe(false);
   });
 
-  testScene("installs when a package is missing or of another version", async ({ home, start }) => {
+  testScene("installs dependencies if a package has the wrong version", async ({ home, start }) => {
     fs.writeFileSync(join(home, "node_modules", "bun", "package.json"), '{ "version": "0.9.0" }');
     const child = start(["install"]);
     const ended = once(child, "exit");
@@ -108,7 +108,7 @@ describe("run.mjs", () => {
     expect(called).toBe("ci --include=dev --dry-run=false --no-audit --no-fund --loglevel=error");
   });
 
-  testScene("puts Bun in place itself where npm runs no scripts", async ({ home, start }) => {
+  testScene("runs Bun's install script if npm skipped it", async ({ home, start }) => {
     const bun = join(home, "node_modules", "bun");
     fs.renameSync(join(bun, "bin", "bun.exe"), join(bun, "bun.exe"));
     fs.writeFileSync(
@@ -121,7 +121,7 @@ describe("run.mjs", () => {
     expect(fs.existsSync(join(bun, "bin", "bun.exe"))).toBe(true);
   });
 
-  testScene("ends with the status of a step that fails", async ({ home, start }) => {
+  testScene("exits with the status of a failed step", async ({ home, start }) => {
     fs.writeFileSync(
       join(home, "node_modules", "bun", "bin", "bun.exe"),
       '#!/bin/sh\n[ "$1" = --version ] || exit 7\n',
@@ -130,7 +130,7 @@ describe("run.mjs", () => {
     expect(status).toBe(7);
   });
 
-  testScene("refuses a verb that it does not know", async ({ start }) => {
+  testScene("rejects an unknown subcommand", async ({ start }) => {
     const child = start(["frobnicate"]);
     expect(await readUntil(child.stderr, null)).toContain("Cannot run frobnicate");
   });
@@ -139,7 +139,7 @@ describe("run.mjs", () => {
     ["SIGINT", 130],
     ["SIGTERM", 143],
   ] as const) {
-    testScene(`passes ${signal} on and ends as the demo ends`, async ({ start }) => {
+    testScene(`forwards ${signal} and exits with the demo's status`, async ({ start }) => {
       const child = start(["start"]);
       await readUntil(child.stdout, "demo\n");
       child.kill(signal);
@@ -149,7 +149,7 @@ describe("run.mjs", () => {
     });
   }
 
-  testScene("ends the demo when the npm that started it is killed", async ({ start }) => {
+  testScene("stops the demo when the parent npm process is killed", async ({ start }) => {
     const shell = start(["start"], "shell");
     await readUntil(shell.stdout, "demo\n");
     shell.kill("SIGKILL");

@@ -1,4 +1,4 @@
-/** The rules of the repository that a machine can check, on the repository itself; and that each of them can fail. */
+/** Checks the repository against its automated rules, and tests that each rule detects a violation. */
 import { describe, expect, test } from "bun:test";
 import { dirname } from "node:path";
 import { fileURLToPath } from "node:url";
@@ -65,85 +65,160 @@ test("the sample project is tidy", () => {
 });
 
 const forbiddenLines: readonly (readonly [name: string, path: string, line: string, complaint: string])[] = [
-  ["raft uses node", "src/raft/raft.ts", 'import { node } from "../store/groups/mod.ts";', "may not use src/groups"],
-  ["lib uses raft", "src/lib/assert.ts", 'import type { raft } from "../raft/mod.ts";', "may not name src/raft"],
   [
-    "node uses the code of a port",
+    "reports raft importing the node",
+    "src/raft/raft.ts",
+    'import { node } from "../store/groups/mod.ts";',
+    "may not use src/groups",
+  ],
+  [
+    "reports lib importing raft",
+    "src/lib/assert.ts",
+    'import type { raft } from "../raft/mod.ts";',
+    "may not name src/raft",
+  ],
+  [
+    "reports the node importing a value from a port",
     "src/store/groups/node.ts",
     'import { x } from "../../storage/storage.ts";',
     "may not use",
   ],
   [
-    "a re-export crosses folders",
+    "reports a re-export from a forbidden folder",
     "src/raft/raft.ts",
     'export * from "../store/groups/mod.ts";',
     "may not use src/groups",
   ],
   [
-    "a lazy import crosses folders",
+    "reports a dynamic import from a forbidden folder",
     "src/raft/raft.ts",
     'const x = import("../store/groups/mod.ts");',
     "may not use src/groups",
   ],
-  ["a type is imported in place", "src/lib/assert.ts", 'type X = import("../raft/mod.ts").raft;', "may not name"],
-  ["a computed import", "src/raft/raft.ts", "const x = import(name);", "not a package"],
-  ["src uses cli", "src/service/server.ts", 'import { run } from "../../cli/main.ts";', "may not import"],
-  ["around mod.ts", "cli/main.ts", 'import { raft } from "../src/raft/raft.ts";', "import src/raft/mod.ts"],
-  ["a type around mod.ts", "cli/main.ts", 'import type { R } from "../src/raft/raft.ts";', "import src/raft/mod.ts"],
   [
-    "the runtime is chosen elsewhere",
+    "reports an inline type import from a forbidden folder",
+    "src/lib/assert.ts",
+    'type X = import("../raft/mod.ts").raft;',
+    "may not name",
+  ],
+  ["reports a computed import", "src/raft/raft.ts", "const x = import(name);", "not a package"],
+  ["reports src importing cli", "src/service/server.ts", 'import { run } from "../../cli/main.ts";', "may not import"],
+  [
+    "reports an import that bypasses mod.ts",
+    "cli/main.ts",
+    'import { raft } from "../src/raft/raft.ts";',
+    "import src/raft/mod.ts",
+  ],
+  [
+    "reports a type import that bypasses mod.ts",
+    "cli/main.ts",
+    'import type { R } from "../src/raft/raft.ts";',
+    "import src/raft/mod.ts",
+  ],
+  [
+    "reports a runtime import outside an entry point",
     "cli/main.ts",
     'import { bun } from "../src/runtime/bun.ts";',
     "choose a runtime",
   ],
-  ["a built-in in a pure folder", "src/raft/raft.ts", 'import { readFileSync } from "node:fs";', "built-in module"],
-  ["another built-in in storage", "src/storage/storage.ts", 'import { Socket } from "node:net";', "built-in module"],
-  ["node:sqlite", "src/service/server.ts", 'import { DatabaseSync } from "node:sqlite";', "only src/runtime"],
-  ["a module of Bun", "src/service/server.ts", 'import { Database } from "bun:sqlite";', "not a package"],
-  ["an unknown package", "src/service/server.ts", 'import express from "express";', "not a package"],
-  ["commander elsewhere", "cli/main.ts", 'import { Command } from "commander";', "may import this package"],
-  ["zod elsewhere", "src/raft/raft.ts", 'import { z } from "zod";', "may import this package"],
   [
-    "msgpack elsewhere",
+    "reports a built-in module in a pure folder",
+    "src/raft/raft.ts",
+    'import { readFileSync } from "node:fs";',
+    "built-in module",
+  ],
+  [
+    "reports a forbidden built-in module in storage",
+    "src/storage/storage.ts",
+    'import { Socket } from "node:net";',
+    "built-in module",
+  ],
+  [
+    "reports node:sqlite outside src/runtime",
+    "src/service/server.ts",
+    'import { DatabaseSync } from "node:sqlite";',
+    "only src/runtime",
+  ],
+  [
+    "reports an import of a Bun module",
+    "src/service/server.ts",
+    'import { Database } from "bun:sqlite";',
+    "not a package",
+  ],
+  ["reports an unknown package", "src/service/server.ts", 'import express from "express";', "not a package"],
+  [
+    "reports commander outside its allowed files",
+    "cli/main.ts",
+    'import { Command } from "commander";',
+    "may import this package",
+  ],
+  ["reports zod outside its allowed files", "src/raft/raft.ts", 'import { z } from "zod";', "may import this package"],
+  [
+    "reports msgpack outside its allowed files",
     "src/service/server.ts",
     'import { encode } from "@msgpack/msgpack";',
     "may import this package",
   ],
-  ["sorted-btree elsewhere", "src/raft/raft.ts", 'import BTree from "sorted-btree";', "may import this package"],
-  ["no file extension", "src/raft/raft.ts", 'import { assert } from "../lib/assert";', "does not exist"],
-  ["a package in a test", "test/raft/raft_test.ts", 'import { z } from "zod";', "a test imports only"],
-  ["a hook in a test", "test/raft/raft_test.ts", 'import { beforeEach } from "bun:test";', "not beforeEach"],
-  ["Bun", "src/service/server.ts", "Bun.serve({});", "may name Bun"],
-  ["Deno", "cli/main.ts", "const x = typeof Deno;", "may name Deno"],
-  ["import.meta.main", "src/service/server.ts", "if (import.meta.main) serve();", "import.meta.main"],
-  ["Date.now", "src/raft/raft.ts", "const x = Date.now();", "Date.now"],
-  ["new Date", "src/raft/raft.ts", "const x = new Date();", "new Date"],
-  ["Date()", "src/raft/raft.ts", "const x = Date();", "Date()"],
-  ["performance.now", "src/raft/raft.ts", "const x = performance.now();", "performance.now"],
-  ["Math.random", "src/store/groups/node.ts", "const x = Math.random();", "Math.random"],
-  ["setTimeout", "src/store/groups/node.ts", "setTimeout(node, 1);", "setTimeout"],
-  ["setTimeout of globalThis", "src/store/groups/node.ts", "const { setTimeout: later } = globalThis;", "setTimeout"],
-  ["setInterval", "src/store/groups/node.ts", "setInterval(node, 1);", "setInterval"],
-  ["setImmediate", "src/store/groups/node.ts", "setImmediate(node);", "setImmediate"],
-  ["queueMicrotask", "src/store/groups/node.ts", "queueMicrotask(node);", "queueMicrotask"],
-  ["console", "src/raft/raft.ts", 'console.log("here");', "console"],
-  ["a lazy import in a pure folder", "src/store/groups/node.ts", 'const x = import("./node.ts");', "a lazy import"],
-  ["async", "src/raft/raft.ts", "const x = async () => 1;", "async"],
-  ["await", "src/raft/raft.ts", "await 1;", "await"],
-  ["for await", "src/raft/raft.ts", "for await (const x of y) z(x);", "for await"],
-  ["Promise", "src/raft/raft.ts", "let x: Promise<number>;", "Promise"],
-  ["any", "src/raft/raft.ts", "let x: any;", "any"],
-  ["enum", "cli/main.ts", "enum X { A }", "enum"],
-  ["a default export", "cli/main.ts", "export default run;", "default export"],
-  ["a default function", "cli/main.ts", "export default function f() {}", "default export"],
-  ["a renamed default", "cli/main.ts", "export { run as default };", "default export"],
-  ["ts-ignore", "cli/main.ts", "// @ts-ignore", "@ts-ignore"],
-  ["eslint-disable", "cli/main.ts", "/* eslint-disable */", "eslint-disable"],
-  ["a note to oneself", "cli/main.ts", "// TO" + "DO later", "not for product code"],
-  ["a path of a machine", "cli/main.ts", 'const x = "/' + 'home/me/proa";', "names a machine"],
+  [
+    "reports sorted-btree outside its allowed files",
+    "src/raft/raft.ts",
+    'import BTree from "sorted-btree";',
+    "may import this package",
+  ],
+  [
+    "reports an import without a file extension",
+    "src/raft/raft.ts",
+    'import { assert } from "../lib/assert";',
+    "does not exist",
+  ],
+  ["reports a package import in a test", "test/raft/raft_test.ts", 'import { z } from "zod";', "a test imports only"],
+  [
+    "reports a lifecycle hook in a test",
+    "test/raft/raft_test.ts",
+    'import { beforeEach } from "bun:test";',
+    "not beforeEach",
+  ],
+  ["reports the Bun global", "src/service/server.ts", "Bun.serve({});", "may name Bun"],
+  ["reports the Deno global", "cli/main.ts", "const x = typeof Deno;", "may name Deno"],
+  ["reports import.meta.main", "src/service/server.ts", "if (import.meta.main) serve();", "import.meta.main"],
+  ["reports Date.now in a pure folder", "src/raft/raft.ts", "const x = Date.now();", "Date.now"],
+  ["reports new Date in a pure folder", "src/raft/raft.ts", "const x = new Date();", "new Date"],
+  ["reports Date() in a pure folder", "src/raft/raft.ts", "const x = Date();", "Date()"],
+  ["reports performance.now in a pure folder", "src/raft/raft.ts", "const x = performance.now();", "performance.now"],
+  ["reports Math.random in a pure folder", "src/store/groups/node.ts", "const x = Math.random();", "Math.random"],
+  ["reports setTimeout in a pure folder", "src/store/groups/node.ts", "setTimeout(node, 1);", "setTimeout"],
+  [
+    "reports setTimeout taken from globalThis",
+    "src/store/groups/node.ts",
+    "const { setTimeout: later } = globalThis;",
+    "setTimeout",
+  ],
+  ["reports setInterval in a pure folder", "src/store/groups/node.ts", "setInterval(node, 1);", "setInterval"],
+  ["reports setImmediate in a pure folder", "src/store/groups/node.ts", "setImmediate(node);", "setImmediate"],
+  ["reports queueMicrotask in a pure folder", "src/store/groups/node.ts", "queueMicrotask(node);", "queueMicrotask"],
+  ["reports console in a pure folder", "src/raft/raft.ts", 'console.log("here");', "console"],
+  [
+    "reports a dynamic import in a pure folder",
+    "src/store/groups/node.ts",
+    'const x = import("./node.ts");',
+    "a lazy import",
+  ],
+  ["reports async in a pure folder", "src/raft/raft.ts", "const x = async () => 1;", "async"],
+  ["reports await in a pure folder", "src/raft/raft.ts", "await 1;", "await"],
+  ["reports for await in a pure folder", "src/raft/raft.ts", "for await (const x of y) z(x);", "for await"],
+  ["reports Promise in a pure folder", "src/raft/raft.ts", "let x: Promise<number>;", "Promise"],
+  ["reports the any type", "src/raft/raft.ts", "let x: any;", "any"],
+  ["reports an enum", "cli/main.ts", "enum X { A }", "enum"],
+  ["reports a default export", "cli/main.ts", "export default run;", "default export"],
+  ["reports a default function export", "cli/main.ts", "export default function f() {}", "default export"],
+  ["reports an export renamed to default", "cli/main.ts", "export { run as default };", "default export"],
+  ["reports a ts-ignore comment", "cli/main.ts", "// @ts-ignore", "@ts-ignore"],
+  ["reports a comment that disables ESLint", "cli/main.ts", "/* eslint-disable */", "eslint-disable"],
+  ["reports a to-do comment", "cli/main.ts", "// TO" + "DO later", "not for product code"],
+  ["reports a machine-specific path", "cli/main.ts", 'const x = "/' + 'home/me/proa";', "names a machine"],
 ];
 
-describe("a rule is broken when", () => {
+describe("violations of repository rules", () => {
   for (const [name, path, line, complaint] of forbiddenLines) {
     test(name, () => {
       const found = withLine(path, line);
@@ -153,29 +228,29 @@ describe("a rule is broken when", () => {
     });
   }
 
-  test("a file is too long", () => {
+  test("reports a file that is too long", () => {
     const long = `${tidy["src/raft/raft.ts"]}${"\n".repeat(500)}`;
     expect(violations({ "src/raft/raft.ts": long })).toEqual(["src/raft/raft.ts: 503 lines, the limit is 500"]);
   });
 
-  test("a name is not snake_case", () => {
+  test("reports a file name that is not snake_case", () => {
     const found = violations({ "test/raft/raftMore_test.ts": "" });
     expect(found).toEqual(["test/raft/raftMore_test.ts: names are snake_case"]);
   });
 
-  test("a file does not say what it is", () => {
+  test("reports a file without an opening comment", () => {
     const silent = 'import { assert } from "../lib/assert.ts";\nexport const raft = assert;\n';
     expect(violations({ "src/raft/raft.ts": silent })[0]).toContain("opens with a sentence");
     expect(violations({ "src/raft/raft.ts": `/** raft */\n${silent}` })[0]).toContain("opens with a sentence");
     expect(violations({ "src/raft/raft.ts": `// The core.\n${silent}` })).toEqual([]);
   });
 
-  test("nothing uses a file", () => {
+  test("reports an unused file", () => {
     const found = violations({ "src/raft/old.ts": "/** What was. */\nexport const old = 1;\n" });
     expect(found).toEqual(["src/raft/old.ts: nothing uses this file"]);
   });
 
-  test("files import each other in a circle", () => {
+  test("reports an import cycle", () => {
     const project: Project = new Map([
       ["cli/main.ts", 'import { a } from "../src/a.ts";'],
       ["src/a.ts", 'import type { b } from "./b.ts";'],
@@ -188,7 +263,7 @@ describe("a rule is broken when", () => {
     ]);
   });
 
-  test("a file reaches into a nested folder around its mod.ts", () => {
+  test("reports an import that bypasses the mod.ts of a nested folder", () => {
     const tail = (use: string) => `/** The tail. */\nimport { x } from "../../${use}";\nexport const tail = x;\n`;
     const raft = (use: string) => `/** The core. */\nimport { tail } from "./log/${use}";\nexport const raft = tail;\n`;
     const nested = {
@@ -209,14 +284,14 @@ describe("a rule is broken when", () => {
     );
   });
 
-  test("a folder is in no table", () => {
+  test("reports a folder that is missing from the import rules", () => {
     const found = violations({
       "src/other/x.ts": '/** What else. */\nimport { assert } from "../lib/assert.ts";\nassert;\n',
     });
     expect(found[0]).toContain("do not know this folder");
   });
 
-  test("a page names a file that does not exist", () => {
+  test("reports a documentation page that names a missing file", () => {
     const page = "See `src/raft/raft.ts`, src/raft and [the core](../src/raft/raft.ts#log).\n";
     expect(violations({ "docs/map.md": page })).toEqual([]);
     const moved = violations({ "docs/map.md": `${page}See \`src/raft/log.ts\` and [the log](log.md).\n` });
@@ -226,13 +301,13 @@ describe("a rule is broken when", () => {
     ]);
   });
 
-  test("a page links to a heading that does not exist", () => {
+  test("reports a link to a missing heading", () => {
     expect(violations({ "docs/map.md": "# The `log`\n[a](#the-log) [b](map.md#log)\n" })).toEqual([
       "docs/map.md:2: links to a heading that does not exist: docs/map.md#log",
     ]);
   });
 
-  test("a tour names a file that does not exist", () => {
+  test("reports a mod.ts comment that names a missing file", () => {
     const tour = (name: string) => `/** The core is in \`${name}\`. */\nexport * from "./raft.ts";\n`;
     expect(violations({ "src/raft/mod.ts": tour("raft.ts") })).toEqual([]);
     expect(violations({ "src/raft/mod.ts": tour("log.ts") })).toEqual([
@@ -240,7 +315,7 @@ describe("a rule is broken when", () => {
     ]);
   });
 
-  test("the lockfile names a registry", () => {
+  test("reports a registry URL in the lockfile or the README", () => {
     expect(violations({ "package-lock.json": '{"resolved":"https://example.org"}' })[0]).toContain("registry");
     expect(violations({ "README.md": "npm --registry https://registry." + "npmjs.org" })[0]).toContain(
       "names a machine",
@@ -248,7 +323,7 @@ describe("a rule is broken when", () => {
   });
 });
 
-test("what only looks like a broken rule is none", () => {
+test("code that only resembles a violation is not reported", () => {
   const innocent = [
     "export const counts = { Promise: 1, console: 2, setTimeout: 3 };",
     "export const sum = counts.Promise + counts.console;",

@@ -1,4 +1,4 @@
-/** Addresses to listen on, as people write them. */
+/** Parsing of listen addresses. */
 import { expect, test } from "bun:test";
 import { formatListenAddress, listenAt, parseListenAddress } from "../../src/api/listen_address.ts";
 
@@ -17,18 +17,18 @@ for (const [text, host, port] of [
   ["localhost", "localhost", 4001],
   ["http://0.0.0.0:4101/", "0.0.0.0", 4101],
 ] as const) {
-  test(`${JSON.stringify(text)} is ${host} port ${port}`, () => {
+  test(`parses ${JSON.stringify(text)} as host ${host}, port ${port}`, () => {
     const address = parseListenAddress(text);
     expect(listenAt(known, address)).toEqual({ host, port });
     expect(parseListenAddress(formatListenAddress(address))).toEqual(address);
   });
 }
 
-test("without one a node listens where others reach it", () => {
+test("the listen address defaults to the advertised address", () => {
   expect(listenAt(known, null)).toEqual(known);
 });
 
 for (const text of ["", "a b", "0.0.0.0:0", "0.0.0.0:70000", "0.0.0.0:x", "1,0.0.0.0:4001", "0.0.0.0:1:2", "/socket"])
-  test(`${JSON.stringify(text)} is refused`, () => {
+  test(`rejects ${JSON.stringify(text)}`, () => {
     expect(() => parseListenAddress(text)).toThrow("Cannot listen on");
   });

@@ -1,25 +1,25 @@
-/** The text of `--servers`: what it says, and what is said about a wrong one. */
+/** Parsing of `--servers`, and the errors for an invalid list. */
 import { expect, test } from "bun:test";
 import { formatHostPort, formatServers, parseServers } from "../../src/api/server_list.ts";
 
-test("an element is an id and a replicate address; the service port follows from it", () => {
+test("parses an id and a replicate address, and derives the service port", () => {
   expect(parseServers("1,127.0.0.1:4001")).toEqual([
     { id: 1, replicate: { host: "127.0.0.1", port: 4001 }, service: { host: "127.0.0.1", port: 5001 } },
   ]);
 });
 
-test("a service address may be given, and hosts may be names or IPv6 addresses", () => {
+test("accepts an explicit service address, host names and IPv6 addresses", () => {
   expect(parseServers("7,node-7.example:4001,[fd00::7]:80")).toEqual([
     { id: 7, replicate: { host: "node-7.example", port: 4001 }, service: { host: "fd00::7", port: 80 } },
   ]);
 });
 
-test("elements may be in any order, with blanks, and a semicolon at the end", () => {
+test("accepts entries in any order, whitespace and a trailing semicolon", () => {
   const servers = parseServers(" 3,h3:4001 ;\n 1 , h1:4001;2,h2:4001; ");
   expect(servers.map(({ id, replicate }) => `${id} ${replicate.host}`)).toEqual(["1 h1", "2 h2", "3 h3"]);
 });
 
-test("a list that was formatted reads back as the same servers", () => {
+test("a server list round-trips through formatting and parsing", () => {
   const servers = parseServers("1,127.0.0.1:4001;2,[::1]:4002,host:80");
   expect(formatServers(servers)).toBe("1,127.0.0.1:4001,127.0.0.1:5001;2,[::1]:4002,host:80");
   expect(parseServers(formatServers(servers))).toEqual(servers);
@@ -53,7 +53,7 @@ const wrong: readonly (readonly [text: string, reason: string])[] = [
 ];
 
 for (const [text, reason] of wrong) {
-  test(`refused: ${JSON.stringify(text)}`, () => {
+  test(`rejects ${JSON.stringify(text)}`, () => {
     expect(() => parseServers(text)).toThrow(reason);
   });
 }

@@ -1,4 +1,4 @@
-/** The file of the audit log: its lines, its rotation, and what happens where it takes none. */
+/** The audit log file: line format, rotation and write failures. */
 import { mkdtempSync, readFileSync, renameSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -30,7 +30,7 @@ async function written(path: string, count: number): Promise<readonly Record<str
   }
 }
 
-test("a line says when, where and what, and a file that was moved away gets a successor", async () => {
+test("each line records time, node and event, and the file is reopened after rotation", async () => {
   await inDirectory(async (path) => {
     let now = Date.parse("2030-01-01T00:00:00Z");
     const log = new AuditLog({ path, node: 3, writes: false, logger: silentLogger, now: () => now });
@@ -46,7 +46,7 @@ test("a line says when, where and what, and a file that was moved away gets a su
   });
 });
 
-test("requests without valid credentials are counted, a line for each source", async () => {
+test("requests without valid credentials are aggregated into one line per source", async () => {
   await inDirectory(async (path) => {
     const log = new AuditLog({ path, node: 1, writes: false, logger: silentLogger });
     for (let i = 0; i < 500; i++) log.countStranger(i % 2 === 0 ? "10.0.0.1" : "10.0.0.2", { request: "GET /v1/kv" });
@@ -58,7 +58,7 @@ test("requests without valid credentials are counted, a line for each source", a
   });
 });
 
-test("of many sources no more than a limit have a line of their own", async () => {
+test("sources beyond the limit are aggregated into a single line", async () => {
   await inDirectory(async (path) => {
     const log = new AuditLog({ path, node: 1, writes: false, logger: silentLogger });
     for (let i = 0; i < 1500; i++) log.countStranger(`10.0.${i >> 8}.${i & 255}`, {});
@@ -68,7 +68,7 @@ test("of many sources no more than a limit have a line of their own", async () =
   });
 });
 
-test("lines that a full disk does not take are told, and counted in the file", async () => {
+test("a write failure on a full disk is logged as an error", async () => {
   const told: string[] = [];
   const logger = { log: (level: string, message: string) => void told.push(`${level} ${message}`) };
   const log = new AuditLog({ path: "/dev/full", node: 1, writes: false, logger });

@@ -22,18 +22,18 @@ async function run(queue: HashQueue, jobs: readonly string[]): Promise<{ ran: st
 
 const limits = { runningMax: 1, waitingMax: 6, waitingOfUserMax: 3, waitMsMax: Infinity };
 
-test("sources take turns, and so do their users, within the limits of the queue", async () => {
+test("schedules sources and their users round-robin, within the queue limits", async () => {
   expect(await run(new HashQueue(limits), ["a/x", "a/x", "a/x", "a/x", "a/x", "a/y", "b/z", "b/z", "c/z"])).toEqual({
     ran: ["a/x", "a/x", "b/z", "a/y", "b/z", "a/x", "a/x"],
     refused: ["a/x OVERLOADED", "c/z OVERLOADED"],
   });
 });
 
-test("a job that has waited too long is refused", async () => {
+test("rejects a job that has waited too long", async () => {
   expect((await run(new HashQueue({ ...limits, waitMsMax: -1 }), ["a/x"])).refused).toEqual(["a/x OVERLOADED"]);
 });
 
-test("hashing leaves a thread of the pool free", async () => {
+test("hashing leaves one thread of the pool free", async () => {
   const pools = [
     hashLimitsFor(1, undefined),
     hashLimitsFor(2, "8"),
@@ -54,7 +54,7 @@ const hashes = {
   ["a".repeat(72)]: "$2a$04$0at8ymqOr2hEPYkplOnaZ.K3IdH7FcmCx2pcOTy3pjEB4hObKkVha",
 };
 
-test("bcrypt in a worker agrees with the runtime's bcrypt", async () => {
+test("bcrypt in a worker matches the runtime's bcrypt", async () => {
   for (const [password, hash] of Object.entries(hashes))
     for (const guess of [password, password.slice(1)]) {
       const verdicts = [await compareInWorker(guess, hash), await isPassword(guess, Buffer.from(hash))];

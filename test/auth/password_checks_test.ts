@@ -1,4 +1,4 @@
-/** Guessing from an address that other clients share, in virtual time. */
+/** Password guessing from an address that other clients share, in virtual time. */
 import { expect, test } from "bun:test";
 import { PasswordChecks } from "../../src/auth/password_checks.ts";
 import { digestOf, isPassword } from "../../src/auth/passwords.ts";
@@ -51,7 +51,7 @@ class Proxy {
   }
 }
 
-test("repeating a wrong password is no new guess", async () => {
+test("repeating the same wrong password does not count as a new guess", async () => {
   const proxy = new Proxy();
   for (let i = 0; i < 20; i++) {
     proxy.ask("ada", "outdated");
@@ -60,7 +60,7 @@ test("repeating a wrong password is no new guess", async () => {
   expect(proxy.count("wrong")).toBe(20);
 });
 
-test("guesses at other names, known or not, do not keep a right password out", async () => {
+test("guesses against other user names, known or unknown, do not block a correct password", async () => {
   const proxy = new Proxy();
   await proxy.useUpAllowance();
   for (let i = 0; i < 2000; i++) proxy.ask(i % 2 === 0 ? "eve" : `unknown ${i}`, `guess ${i}`);
@@ -72,7 +72,7 @@ test("guesses at other names, known or not, do not keep a right password out", a
   expect([retry.kind, proxy.count("wrong")]).toEqual(["right", 0]);
 });
 
-test("a client that retries overtakes continuing guesses at its own name, which get few verdicts", async () => {
+test("a retrying client signs in while continuous guesses against its user name are throttled", async () => {
   const proxy = new Proxy();
   await proxy.useUpAllowance();
   let guesses = 0;
@@ -88,7 +88,7 @@ test("a client that retries overtakes continuing guesses at its own name, which 
   expect(barred("proxy").code).toBe("OVERLOADED");
 });
 
-test("a cached password among many guesses gets no verdict, at one name or across names", async () => {
+test("a cached password sent among many guesses is throttled too, for one or many user names", async () => {
   const names = Array.from({ length: 20 }, (_, i) => `user ${i}`);
   for (const guesses of [names.map((word) => ["ada", word]), names.map((name) => [name, "guess"])]) {
     const proxy = new Proxy();
@@ -114,7 +114,7 @@ function guesser(proxy: Proxy, name: string): () => number {
 }
 
 for (const name of ["ada", "unknown"]) {
-  test(`continued guesses at the name ${name} are refused without a check`, async () => {
+  test(`continued guesses against the user name ${name} are rejected without a password check`, async () => {
     const proxy = new Proxy();
     await proxy.useUpAllowance();
     const guess = guesser(proxy, name);
@@ -126,7 +126,7 @@ for (const name of ["ada", "unknown"]) {
   });
 }
 
-test("at a guessed name, a new client signs in when it retries, and a recent client at once", async () => {
+test("for a user name under attack, a new client signs in on retry and a recent client immediately", async () => {
   for (const [from, first] of [
     ["elsewhere", "barred"],
     ["proxy", "right"],
@@ -161,7 +161,7 @@ test("guesses are compared with the password of a recent client at a bounded rat
   expect(hit.kind).toBe("barred");
 });
 
-test("many users of one source can sign in at once", async () => {
+test("many users from one source can sign in concurrently", async () => {
   const proxy = new Proxy();
   for (let i = 0; i < 100; i++) proxy.ask(`user ${i}`, "right");
   await proxy.settle(110);

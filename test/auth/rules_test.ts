@@ -86,7 +86,7 @@ test("the format check accepts exactly the changes that can be decoded", () => {
   }
 });
 
-test("the union of roles permits exactly what one of its permissions covers", () => {
+test("the union of roles permits exactly the requests that one of its permissions covers", () => {
   const random = seededRandom(2);
   for (let round = 0; round < 100; round++) {
     const roles = times(random.integer(1, 8), () => times(random.integer(0, 20), () => randomRight(random)));

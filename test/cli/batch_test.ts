@@ -1,4 +1,4 @@
-/** `proa kv batch` as a process before a real node: order, results line by line, exit statuses, input of any length. */
+/** `proa kv batch` as a process against a real node: ordering, per-line results, exit statuses and input of any length. */
 import { describe, expect, test } from "bun:test";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -26,7 +26,7 @@ function withNode(use: (batch: Batch, spy: { readonly writes: number[] }) => Pro
 }
 
 describe("proa kv batch", () => {
-  test("takes lines as they are typed, with blanks between words", () =>
+  test("accepts space-separated lines", () =>
     withNode(async (batch) => {
       const finished = await batch(
         '# two keys\nput a 1\nput "b c" two  words\nget a\nget "b c"\nput a\nget b c\n{"op":"del","key":"a","key":"b"}',
@@ -44,7 +44,7 @@ describe("proa kv batch", () => {
       expect(finished.status).toBe(2);
     }));
 
-  test("runs lines in their order, and shows a result for each", () =>
+  test("runs lines in order and prints a result for each", () =>
     withNode(async (batch) => {
       const lines = [
         "put\ta\t1",
@@ -76,7 +76,7 @@ describe("proa kv batch", () => {
       });
     }));
 
-  test("names what is wrong with a field, and stores nothing that was not meant", () =>
+  test("reports each invalid field and stores no unintended value", () =>
     withNode(async (batch) => {
       const lines = [
         "\uFEFFput\ta\t1\t\t",
@@ -103,7 +103,7 @@ describe("proa kv batch", () => {
       ]);
     }));
 
-  test("goes on after a failure, and exits with the gravest one", () =>
+  test("continues after a failure and exits with the most severe status", () =>
     withNode(async (batch) => {
       const conflict = '{"op":"put","key":"a","value":"2","if_absent":true}';
       const broken = ["{", "get\ta\tb", String.raw`get	\q`, '{"op":"put","key":"a","valeu":"1"}', "put\t\tv"];
@@ -141,7 +141,7 @@ describe("proa kv batch", () => {
       expect(spy.writes).toEqual([1]);
     }));
 
-  test("puts many lines into few messages, whatever the length of the input", () =>
+  test("batches many lines into few messages, regardless of input length", () =>
     withNode(async (batch, spy) => {
       await inTempDirectory(async (directory) => {
         const file = join(directory, "lines");

@@ -1,4 +1,4 @@
-/** `proa bench` without a cluster: what its options mean together, what it sends, and what its check finds. */
+/** `proa bench` without a cluster: option combinations, generated requests and the consistency check. */
 import { expect, test } from "bun:test";
 import { FrameMaker } from "../../cli/commands/bench/frames.ts";
 import { KeyHistory } from "../../cli/commands/bench/history.ts";
@@ -28,7 +28,7 @@ const request: BenchRequest = {
   check: false,
 };
 
-test("the defaults of each loop", () => {
+test("each load mode has its own defaults", () => {
   expect(planOf(request)).toMatchObject({ inFlight: 128, loop: { kind: "window" } });
   expect(planOf({ ...request, callers: 7 })).toMatchObject({ inFlight: 7, loop: { kind: "callers" } });
   expect(planOf({ ...request, rate: 50 })).toMatchObject({ inFlight: 10_000, loop: { kind: "rate", perSecond: 50 } });
@@ -50,12 +50,12 @@ const conflicts: readonly Partial<BenchRequest>[] = [
   { local: 1, loss: [1] },
 ];
 for (const conflict of conflicts) {
-  test(`refuses ${JSON.stringify(conflict)}`, () => {
+  test(`rejects ${JSON.stringify(conflict)}`, () => {
     expect(() => planOf({ ...request, ...conflict })).toThrow(ProaError);
   });
 }
 
-test("rows for each transport and each rate of loss: what a process is asked for, and the table", () => {
+test("builds the child process options and one table row per transport and loss rate", () => {
   const asked = optionsOf({
     ...request,
     op: "mixed",
@@ -80,7 +80,7 @@ test("rows for each transport and each rate of loss: what a process is asked for
   );
 });
 
-test("frames hold what a node accepts, on as many keys as were asked for", () => {
+test("generated frames are valid and use the requested number of keys", () => {
   const frames = new FrameMaker({ keyCount: 3, valueBytes: 10 }, null);
   const puts = frames.frame("put", 50);
   expect(validateCommands(puts.body, defaultCommandLimits)).toEqual({ ok: true, count: 50 });
@@ -111,13 +111,13 @@ function historyOf(found: (put: number) => number) {
   return history.finish();
 }
 
-test("the check accepts what was put and finds what was lost", () => {
+test("the check accepts a written value and detects a lost write", () => {
   expect(historyOf((put) => put)).toEqual({ operations: 2, keys: 1, undecided: 0, violations: [] });
   expect(historyOf(() => 0).violations).toEqual(["bench/x/1"]);
   expect(historyOf((put) => put + 1).violations).toEqual(["bench/x/1"]);
 });
 
-test("the check believes neither a refused put nor that a lost one happened", () => {
+test("the check does not assume that a rejected or unacknowledged put was applied", () => {
   const history = new KeyHistory({ keyCount: 1, run: "x" });
   const frames = new FrameMaker({ keyCount: 1, valueBytes: 8 }, history);
   frames.frame("put", 1).recorded[0]?.refused();
@@ -129,7 +129,7 @@ test("the check believes neither a refused put nor that a lost one happened", ()
   expect(history.finish()).toEqual({ operations: 4, keys: 1, undecided: 0, violations: [] });
 });
 
-test("keys are exchanged, judged and forgotten while the run goes on", () => {
+test("keys are rotated, checked and released during the run", () => {
   const history = new KeyHistory({ keyCount: 2, run: "x" });
   for (let i = 0; i < 1000; i++) history.begin("put").answered(null);
   const { operations, keys } = history.finish();
@@ -137,7 +137,7 @@ test("keys are exchanged, judged and forgotten while the run goes on", () => {
   expect(keys).toBeGreaterThanOrEqual(1000 / 64);
 });
 
-test("the report: exactly the fields of the contract, and the words for people", () => {
+test("the report has exactly the documented JSON fields and a human-readable form", () => {
   const plan = planOf({ ...request, op: "mixed" });
   const tally = new Tally();
   tally.puts = 1000;

@@ -1,4 +1,4 @@
-/** The picture of the cluster: what the nodes say, put together, and how it looks. */
+/** The cluster view: how the nodes' reports are merged and displayed. */
 import { describe, expect, test } from "bun:test";
 import type { ClusterView, NodeRow } from "../../cli/client/cluster_view.ts";
 import { clusterView, isAgreed, leaderOf } from "../../cli/client/cluster_view.ts";
@@ -23,7 +23,7 @@ function row(picture: ClusterView, id: number): NodeRow | undefined {
   return picture.nodes.find((node) => node.id === id);
 }
 
-test("a healthy cluster looks as the manual says", () => {
+test("a healthy cluster is displayed as documented", () => {
   const behind = peer(2, { match: 990, lag: 52, rtt_ms: 0.42 });
   const picture = view([
     follower(1),
@@ -53,7 +53,7 @@ test("a space whose hosts are all down has no quorum, although other nodes respo
   ]);
 });
 
-test("a missing node makes it degraded, and is named", () => {
+test("a missing node is reported and makes the cluster degraded", () => {
   const lost = leader({ peers: [peer(1, { active: false, match: 1000, lag: 42 }), peer(2)] });
   const picture = view([follower(2), lost], [{ endpoint: "127.0.0.1:5001", reason: "connection refused" }]);
   expect([picture.health, picture.voters_active, picture.problems]).toEqual([
@@ -76,7 +76,7 @@ test("a missing node makes it degraded, and is named", () => {
   expect(statusText(picture, plain)).toContain("\n! node 1 does not respond at 127.0.0.1:5001: connection refused\n");
 });
 
-test("a node that the leader does not hear is cut off, whatever it thinks", () => {
+test("a node that does not respond to the leader is cut off, regardless of the role it reports", () => {
   const alone = report(
     { id: 1, role: "leader", term: 7, leader: 1 },
     { peers: [peer(2, { active: false }), peer(3, { active: false })] },
@@ -87,7 +87,7 @@ test("a node that the leader does not hear is cut off, whatever it thinks", () =
   expect(picture.problems).toEqual(["node 1 responds to clients but not to the leader"]);
 });
 
-test("few lacking entries are on their way, many and probing are not", () => {
+test("a small lag is ok, while a large lag or probing counts as catching up", () => {
   const state = (more: Parameters<typeof peer>[1]): string | undefined =>
     row(view([follower(1), follower(2), leader({ peers: [peer(1), peer(2, more)] })]), 2)?.state;
   expect([state({ lag: 10 }), state({ lag: 11 }), state({ state: "probe" })]).toEqual([
@@ -97,32 +97,32 @@ test("few lacking entries are on their way, many and probing are not", () => {
   ]);
 });
 
-describe("without a leader", () => {
+describe("a cluster without a leader", () => {
   const candidate = (id: number): NodeReport => report({ id, role: "candidate", term: 9, leader: null });
 
-  test("there may be a quorum all the same", () => {
+  test("reports no_leader when a majority responds", () => {
     const picture = view([candidate(1), candidate(2)]);
     expect([picture.health, picture.leader, picture.term, picture.voters_active]).toEqual(["no_leader", null, 9, 2]);
     expect(statusText(picture, plain).split("\n")[0]).toBe("CLUSTER demo   term 9   leader –   quorum 2/3   no leader");
     expect([row(picture, 1)?.match, row(picture, 1)?.lag]).toEqual([null, null]);
   });
 
-  test("one of three is no quorum", () => {
+  test("reports no_quorum when one of three nodes responds", () => {
     expect(view([candidate(1)]).health).toBe("no_quorum");
   });
 
-  test("a cluster without any answer is unreachable", () => {
+  test("a cluster is unreachable when no node responds", () => {
     const picture = view([], [{ endpoint: "h:1", reason: "connection refused" }]);
     expect([picture.health, picture.nodes, picture.cluster]).toEqual(["unreachable", [], null]);
   });
 });
 
-test("a leader that hears no majority is no quorum", () => {
+test("a leader that cannot reach a majority has no quorum", () => {
   const alone = leader({ peers: [peer(1, { active: false }), peer(2, { active: false })] });
   expect(view([follower(1), follower(2), alone]).health).toBe("no_quorum");
 });
 
-test("contradictions are reported", () => {
+test("inconsistencies between nodes are reported", () => {
   const other = report({ id: 1, role: "leader", term: 8, leader: 1 });
   expect(view([other, leader()]).problems[0]).toBe("nodes 1 and 3 both lead in term 8");
   const stranger = follower(1, { cluster_id: "ffff" });
@@ -133,21 +133,21 @@ test("contradictions are reported", () => {
   ]);
 });
 
-describe("the leader", () => {
+describe("the reported leader", () => {
   const old = report({ id: 1, role: "leader", term: 7, leader: 1 });
 
-  test("is the leader of the newest term", () => {
+  test("is the leader of the highest term", () => {
     expect(leaderOf([old, leader()])?.node_id).toBe(3);
     expect(leaderOf([old])?.node_id).toBe(1);
     expect(leaderOf([follower(1)])).toBe(null);
   });
 
-  test("is none once a majority is in a newer term", () => {
+  test("is null once a majority is in a higher term", () => {
     expect(leaderOf([old, follower(2)])?.node_id).toBe(1);
     expect(leaderOf([old, follower(2), report({ id: 3, role: "candidate", term: 8, leader: null })])).toBe(null);
   });
 
-  test("is agreed when a majority says so, itself included", () => {
+  test("is confirmed when a majority, including the leader itself, reports it", () => {
     expect(isAgreed(leader(), [leader(), follower(2)])).toBe(true);
     expect(isAgreed(leader(), [leader()])).toBe(false);
     expect(isAgreed(leader(), [leader(), follower(1, { leader: null })])).toBe(false);
@@ -155,7 +155,7 @@ describe("the leader", () => {
   });
 });
 
-test("nodes that cannot hear each other because they were started in different ways say so", () => {
+test("reports nodes that cannot communicate because their transports or cluster keys differ", () => {
   const udp = { kind: "udp", key: null };
   const keyed = { kind: "tcp", key: "0123abcd" };
   const { problems, health } = view([follower(1, { transport: udp }), follower(2, { transport: keyed }), leader()]);

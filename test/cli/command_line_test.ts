@@ -1,4 +1,4 @@
-/** How command lines are taken apart, on a table of our own and on the real one. */
+/** Command-line parsing, with a test command table and with the real table. */
 import { describe, expect, test } from "bun:test";
 import { command, flag, option, optional, optionOr, optionWithBare, required, rest } from "../../cli/parser/command.ts";
 import type { Command } from "../../cli/parser/command.ts";
@@ -56,8 +56,8 @@ function mistake(...argv: readonly string[]): readonly [message: string, hint: s
 
 const defaults = { ifRev: undefined, force: false, level: 3, watch: undefined };
 
-describe("a command line", () => {
-  test("gives arguments and options their types", () => {
+describe("the command-line parser", () => {
+  test("converts arguments and options to their types", () => {
     expect(meaning("box", "put", "k", "v", "1", "2", "--if-rev", "7", "-f", "--level=5", "--watch", "2s")).toEqual({
       path: "box put",
       args: { key: "k", value: "v", more: [1, 2] },
@@ -65,7 +65,7 @@ describe("a command line", () => {
     });
   });
 
-  test("leaves out what may be left out", () => {
+  test("allows optional arguments and option values to be omitted", () => {
     expect(meaning("box", "put", "k")).toEqual({
       path: "box put",
       args: { key: "k", value: undefined, more: [] },
@@ -78,7 +78,7 @@ describe("a command line", () => {
     });
   });
 
-  test("takes the last of an option that is given twice", () => {
+  test("uses the last value of a repeated option", () => {
     expect(meaning("box", "put", "k", "--level", "4", "--level", "5")).toEqual({
       path: "box put",
       args: { key: "k", value: undefined, more: [] },
@@ -86,7 +86,7 @@ describe("a command line", () => {
     });
   });
 
-  test("ends its options at --, wherever they stand", () => {
+  test("stops parsing options at --, wherever the options appear", () => {
     for (const argv of [
       ["box", "put", "--", "-k", "--force"],
       ["--json", "box", "put", "--", "-k", "--force"],
@@ -101,7 +101,7 @@ describe("a command line", () => {
     }
   });
 
-  test("may have negative numbers and a lone dash as values", () => {
+  test("accepts negative numbers and a lone dash as values", () => {
     expect(meaning("box", "put", "k", "-5")).toEqual({
       path: "box put",
       args: { key: "k", value: "-5", more: [] },
@@ -114,7 +114,7 @@ describe("a command line", () => {
     });
   });
 
-  test("has its global flags before, between or after its words", () => {
+  test("accepts global flags before, between or after the command words", () => {
     for (const argv of [
       ["--timeout", "2s", "-e", "h:1,h:2", "-q", "box", "get"],
       ["box", "--timeout=2s", "-qe", "h:1,h:2", "get"],
@@ -133,7 +133,7 @@ describe("a command line", () => {
     }
   });
 
-  test("asks for help or the version", () => {
+  test("recognizes help and version requests", () => {
     expect(meaning("--help")).toEqual(["help", []]);
     expect(meaning("help")).toEqual(["help", []]);
     expect(meaning("box", "-h")).toEqual(["help", ["box"]]);
@@ -144,7 +144,7 @@ describe("a command line", () => {
     expect(meaning("box", "--version")).toBe("version");
   });
 
-  test("may lack a verb", () => {
+  test("detects a missing subcommand", () => {
     expect(meaning()).toEqual(["missingVerb", []]);
     expect(meaning("box")).toEqual(["missingVerb", ["box"]]);
     expect(meaning("box", "--json")).toEqual(["missingVerb", ["box"]]);
@@ -153,7 +153,7 @@ describe("a command line", () => {
   });
 });
 
-describe("a mistake", () => {
+describe("a usage error", () => {
   const cases: readonly (readonly [argv: readonly string[], reason: string, hint: string])[] = [
     [["bix", "put"], "unknown command 'bix'", "did you mean box? See proa help"],
     [["box", "pt"], "unknown command 'pt'", "did you mean put? See proa help box"],
@@ -172,7 +172,7 @@ describe("a mistake", () => {
     });
   }
 
-  test("in a value names the option or argument", () => {
+  test("names the option or argument that has an invalid value", () => {
     expect(mistake("box", "put", "k", "--if-rev", "x")).toEqual([
       'Cannot use --if-rev "x": expected an integer of at least 1',
       "see proa help box put",
@@ -185,8 +185,8 @@ describe("a mistake", () => {
   });
 });
 
-describe("short forms, and words of other programs", () => {
-  test("short forms are the verbs of kv", () => {
+describe("shortcuts and the syntax of other tools", () => {
+  test("shortcuts resolve to the kv subcommands", () => {
     for (const verb of ["get", "put", "del", "ls", "watch"]) {
       const short = parseCommandLine(["-q", verb, "a", ...(verb === "put" ? ["b"] : [])], commands);
       expect([verb, short.kind === "run" && short.command.path]).toEqual([verb, ["kv", verb]]);
@@ -230,13 +230,13 @@ describe("short forms, and words of other programs", () => {
     ["get a --print-value-only", "get a"],
     ["kv get -recurse a", "kv get --prefix a"],
   ] as const) {
-    test(`${line} leads to ${meant}`, () => {
+    test(`${line} suggests ${meant}`, () => {
       expect(hintOf(line)).toBe(`the equivalent command is: proa ${meant}`);
     });
   }
 });
 
-test("an option that no program has leads to the help", () => {
+test("an unknown option or command is a usage error", () => {
   for (const line of ["get a --nonsense", "get a --toString", "constructor", "toString a"])
     expect(() => parseCommandLine(splitWords(line), commands)).toThrow(/unknown (?:option|command)/);
 });
@@ -250,7 +250,7 @@ describe("--prefix", () => {
     return keyOrPrefix({ key, prefix }, "get");
   };
 
-  test("takes --prefix before or after a key, in every verb that names keys", () => {
+  test("is accepted before or after the key in every subcommand that selects keys", () => {
     for (const verb of ["get", "del", "watch"]) {
       for (const argv of [
         ["--prefix", "a/"],
@@ -265,14 +265,14 @@ describe("--prefix", () => {
     }
   });
 
-  test("alone means nothing, least of all everything", () => {
+  test("is rejected with a missing or ambiguous value, and never selects all keys", () => {
     for (const argv of [["--prefix"], ["", "--prefix"], ["a", "--prefix", "b"]])
       expect(() => asked("del", ...argv)).toThrow("Cannot run proa kv get: ");
   });
 });
 
-describe("the table of commands", () => {
-  test("names every command once, and no option twice", () => {
+describe("the command table", () => {
+  test("has no duplicate commands or options", () => {
     const paths = commands.map(({ path }) => path.join(" "));
     expect(new Set(paths).size).toBe(paths.length);
     for (const { path, options } of commands) {
@@ -282,7 +282,7 @@ describe("the table of commands", () => {
   });
 
   for (const { path, examples, summary, description } of commands) {
-    test(`explains ${path.join(" ")} with examples that parse`, () => {
+    test(`documents ${path.join(" ")} with examples that parse`, () => {
       expect(examples.length).toBeGreaterThan(0);
       expect(summary.endsWith(".")).toBe(false);
       if (description !== undefined) expect(description.endsWith(".")).toBe(true);

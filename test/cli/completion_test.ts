@@ -1,4 +1,4 @@
-/** What Tab offers, and that keys stay text in the shells that insert them. */
+/** Tab completion, and the quoting of completed keys in each shell. */
 import { expect, test } from "bun:test";
 import { spawnSync } from "node:child_process";
 import { bashCompletions, readBashLine } from "../../cli/commands/completion/bash_line.ts";
@@ -18,7 +18,7 @@ async function offered(line: string): Promise<string> {
   return kind === "words" ? found.map(({ text }) => text).join(",") : kind;
 }
 
-test("offers commands, options and their values, wherever the line stands", async () => {
+test("completes commands, options and option values at any position in the line", async () => {
   for (const [line, expected] of [
     ["sn", "snapshot"],
     ["kv pu", "put"],
@@ -61,7 +61,7 @@ const keys = [
 ];
 const withControls = ["line\nbreak", "tab\there", "esc\u001b[2J'"];
 
-test("bash reads what is inserted as the key, after whatever was typed of it", () => {
+test("bash parses the completion as the original key, for any typed prefix", () => {
   for (const key of [...keys, ...withControls]) {
     const starts = [
       ["", ""],
@@ -86,7 +86,7 @@ test("bash reads what is inserted as the key, after whatever was typed of it", (
   }
 });
 
-test("bash gets only the rest where readline replaces only that", () => {
+test("bash receives only the suffix when readline replaces only part of the word", () => {
   for (const [line, replaced, text, insertion] of [
     ["proa kv get app:n", "n", "app:name", "name"],
     ["proa kv get app:n", "n", "app:name two", "'name two'"],

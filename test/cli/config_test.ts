@@ -1,4 +1,4 @@
-/** Configuration files: what is wrong is said at once and with its line, and each source wins over the next. */
+/** Configuration files: error reporting with line numbers, and the precedence of the sources. */
 import { writeFileSync } from "node:fs";
 import { homedir } from "node:os";
 import { dirname, join } from "node:path";
@@ -35,7 +35,7 @@ heartbeat = "50ms"
 `;
 
 describe("a configuration file", () => {
-  test("says all that is wrong with it at once, each mistake with its key and line", () =>
+  test("reports all errors at once, each with its key and line", () =>
     withFile(
       `id = "one"
 servers = [
@@ -92,7 +92,7 @@ level = "loud"
     ['data = "C:\\new"\n', 1, /a tab or a newline/],
   ];
   for (const [text, line, mistake] of wrong) {
-    test(`is refused: ${JSON.stringify(text)}`, () =>
+    test(`is rejected: ${JSON.stringify(text)}`, () =>
       withFile(text, (path) => {
         const reading = readConfig(path);
         const mistakes = reading.ok ? [] : reading.mistakes;
@@ -101,20 +101,20 @@ level = "loud"
       }));
   }
 
-  test("knows the home directory, and a mark between files that were joined", () =>
+  test("expands the home directory and ignores a BOM between concatenated files", () =>
     withFile("id = 1\n\uFEFFdata = '${HOME}/n1'\n", (path) => {
       const reading = readConfig(path);
       expect(reading.ok && reading.file.values.get("data")).toEqual({ text: join(homedir(), "n1"), line: 2 });
     }));
 
-  test("names paths from where it stands itself", () =>
+  test("resolves relative paths against its own directory", () =>
     withFile(good, (path) => {
       const reading = readConfig(path);
       expect(reading.ok && reading.file.values.get("data")).toEqual({ text: join(dirname(path), "data"), line: 6 });
     }));
 });
 
-test("a flag wins over a variable, a variable over the file, the file over the default", () =>
+test("the order of precedence is flag, environment variable, file, default", () =>
   withFile(good, (path) => {
     const reading = readConfig(path);
     if (!reading.ok) throw new Error("a good file was refused");
@@ -146,7 +146,7 @@ test("a flag wins over a variable, a variable over the file, the file over the d
     expect(resolveNode({ ...sources, env: { PROA_HEARTBEAT: " 60ms " } }).heartbeat).toBe(60);
   }));
 
-test("keys are found on their lines, whatever stands in the values between them", () => {
+test("each key is mapped to its line, regardless of the values between keys", () => {
   const lines = linesOfKeys(
     [
       'a = "x # ["',
@@ -165,7 +165,7 @@ test("keys are found on their lines, whatever stands in the values between them"
 });
 
 test(
-  "the example is a good file with every setting in it, and the schema knows them all",
+  "the example file is valid and contains every setting, and so does the schema",
   async () => {
     const example = await proa(["config", "example"]);
     expect(example.status).toBe(0);
@@ -182,7 +182,7 @@ test(
 
 describe("proa config", () => {
   test(
-    "check names the line of what does not fit, and exits with 2",
+    "check reports the line of an invalid setting and exits with 2",
     () =>
       withFile(`${good}election_timeout = "60ms"\n`, async (path) => {
         const { status, stdout, stderr } = await proa(["config", "check", path]);
@@ -194,7 +194,7 @@ describe("proa config", () => {
   );
 
   test(
-    "print writes a file that says the same again, and where everything comes from",
+    "print outputs an equivalent file and the source of each setting",
     () =>
       withFile(good, async (path) => {
         const [json, printed] = await Promise.all([
@@ -210,7 +210,7 @@ describe("proa config", () => {
   );
 
   test(
-    "a node with a bad file does not start, and says why",
+    "a node with an invalid file fails to start and reports the reason",
     () =>
       withFile("id = 0\nport = 1\n", async (path) => {
         const [{ status, stderr }, missing] = await Promise.all([

@@ -9,7 +9,7 @@ import { proa } from "./proa.ts";
 
 const prod = { endpoints: ["https://a:1"], ca: "/ca", cert: "/c", key: "/k", user: "ada", password: "p", space: "s" };
 
-test("flags and variables override a context, and its secrets stay with its cluster and user", () =>
+test("flags and variables override a context, whose secrets apply only to its cluster and user", () =>
   inTempDirectory((HOME) => {
     const env = { HOME };
     expect(saveContext(env, "prod", prod)).toBe(true);

@@ -1,4 +1,4 @@
-/** `proa kv incr`, `kv ls --count` and `kv get --default` as processes before a real node. */
+/** `proa kv incr`, `kv ls --count` and `kv get --default` as processes against a real node. */
 import { expect, test } from "bun:test";
 import { connect } from "../../src/mod.ts";
 import type { Client } from "../../src/mod.ts";
@@ -17,7 +17,7 @@ function withNode(use: (kv: Kv, client: Client) => Promise<void>): Promise<void>
   });
 }
 
-test("each addition counts once, with other clients adding, and however often it is sent", () =>
+test("each increment is applied exactly once, despite concurrent clients and retries", () =>
   withNode(async (kv, client) => {
     const sums = await Promise.all(Array.from({ length: 6 }, () => kv("incr", "n")));
     expect(sums.map(({ stdout }) => stdout).sort()).toEqual(["1\n", "2\n", "3\n", "4\n", "5\n", "6\n"]);
@@ -30,7 +30,7 @@ test("each addition counts once, with other clients adding, and however often it
     expect((await client.get("n"))?.text).toBe("no number any more");
   }));
 
-test("a counter keeps its lease, and what is no number is left alone", () =>
+test("a counter keeps its lease, and a non-integer value is left unchanged", () =>
   withNode(async (kv, client) => {
     const { lease } = await client.put("t", "9223372036854775806", { ttlMs: 600_000 });
     const json = jsonObject((await kv("incr", "t", "--json")).stdout);
@@ -49,7 +49,7 @@ test("a counter keeps its lease, and what is no number is left alone", () =>
     }
   }));
 
-test("keys are counted, and a default stands for a key that is not there", () =>
+test("ls --count counts keys, and get --default prints the default for a missing key", () =>
   withNode(async (kv, client) => {
     for (const key of ["a", "b/1", "b/2"]) await client.put(key, "x");
     expect((await kv("ls", "--count")).stdout).toBe("3\n");

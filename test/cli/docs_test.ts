@@ -1,11 +1,11 @@
-/** docs/reference/cli.md says what the table of commands says, and the commands in the other pages are ones that it knows. */
+/** docs/reference/cli.md matches the command table, and the other pages use only valid commands. */
 import { expect, test } from "bun:test";
 import { readdirSync, readFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { cliManual, manualPath } from "../../scripts/generate_cli_docs.ts";
 import { commandProblem } from "../helpers/command_problem.ts";
 
-test("docs/reference/cli.md is up to date; else: bun scripts/generate_cli_docs.ts", () => {
+test("docs/reference/cli.md is up to date (regenerate with bun scripts/generate_cli_docs.ts)", () => {
   expect(readFileSync(manualPath, "utf8") === cliManual()).toBe(true);
 });
 
@@ -32,7 +32,7 @@ function commandsOf(page: string): readonly string[] {
     );
 }
 
-test("every command in the README and the manual is one that proa takes", () => {
+test("every command in the README and the manual is a valid proa command", () => {
   const folder = dirname(dirname(manualPath));
   const pages = readdirSync(folder, { recursive: true }).filter(
     (name) => name.endsWith(".md") && !name.endsWith("cli.md"),

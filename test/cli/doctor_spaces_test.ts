@@ -1,4 +1,4 @@
-/** What the doctor says of spaces. */
+/** The doctor's findings about spaces. */
 import { expect, test } from "bun:test";
 import { spaceFindings } from "../../cli/commands/doctor/checks/spaces.ts";
 import { clusterView } from "../../cli/client/cluster_view.ts";
@@ -10,11 +10,11 @@ const said = (...spaces: readonly ReturnType<typeof space>[]): readonly string[]
     ({ severity, check, message, command }) => [severity, check, message, command].join(" | "),
   );
 
-test("nothing is wrong with spaces that have a leader and room", () => {
+test("spaces with a leader and free quota produce no findings", () => {
   expect(said(space("default"), space("a", { quota: 100 }), space("b", { bytes: 0 }))).toEqual([]);
 });
 
-test("spaces without a leader are one finding, each that is nearly full another", () => {
+test("leaderless spaces share one finding, and each nearly full space gets its own", () => {
   const unled = ["a", "b", "c", "d", "e", "f", "g"].map((name) => space(name, { leader: null, bytes: null }));
   expect(said(space("default"), ...unled, space("full", { bytes: 1000, quota: 1024 }))).toEqual([
     "critical | spaces | spaces a, b, c, d, e and 2 more have no leader: too few voters can reach each other | proa cluster status --space a",

@@ -1,4 +1,4 @@
-/** How people write endpoints, and what is refused with its reason. */
+/** Accepted endpoint formats, and the errors for invalid endpoints. */
 import { expect, test } from "bun:test";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
@@ -9,7 +9,7 @@ import { ProaError } from "../../src/lib/errors.ts";
 import type { ErrorCode } from "../../src/lib/errors.ts";
 import { nodeHeaders } from "../client/foreign_server.ts";
 
-test("an endpoint is taken as it is copied", () => {
+test("endpoints are accepted in commonly pasted forms and normalized", () => {
   for (const [typed, endpoint] of [
     ["127.0.0.1:5001", "127.0.0.1:5001"],
     ["http://127.0.0.1:5001/", "127.0.0.1:5001"],
@@ -26,7 +26,7 @@ test("an endpoint is taken as it is copied", () => {
   }
 });
 
-test("what is none is refused with its reason", () => {
+test("an invalid endpoint is rejected with the reason", () => {
   for (const [typed, reason] of [
     ["tcp://127.0.0.1:4001", "not tcp://"],
     ["localhost", "localhost has no port"],
@@ -51,13 +51,13 @@ test("what is none is refused with its reason", () => {
   }
 });
 
-test("a list has each endpoint once, whatever separates them", () => {
+test("an endpoint list is deduplicated, with any separator", () => {
   for (const typed of ["a:1,b:2", " a:1 , http://b:2/, ", "a:1;b:2", "a:1\nb:2\n", "a:1 b:2 A:1", ",a:1,,b:2"]) {
     expect([typed, endpointList(typed)]).toEqual([typed, ["a:1", "b:2"]]);
   }
 });
 
-test("a replicate port is recognised by the service port beside it", async () => {
+test("a replicate port is detected by probing the corresponding service port", async () => {
   const server = createServer((_, response) => {
     const { port } = server.address() as AddressInfo;
     const servers = [{ id: 2, replicate: `127.0.0.1:${port - 1000}`, service: `127.0.0.1:${port}` }];

@@ -1,4 +1,4 @@
-/** Which endpoints commands use unless they are named. */
+/** The default endpoints of commands. */
 import { expect, test } from "bun:test";
 import { mkdirSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
@@ -8,14 +8,14 @@ import { desertedEndpoint } from "../client/foreign_server.ts";
 import { inTempDirectory } from "../helpers/temp_directory.ts";
 import { proa } from "./proa.ts";
 
-test("the demo keeps its state where the XDG specification says", () => {
+test("the demo stores its state according to the XDG specification", () => {
   expect(demoDirectory({ HOME: "/u" })).toBe(join("/u", ".local", "state", "proa", "demo"));
   expect(demoDirectory({ HOME: "/u", XDG_STATE_HOME: "/s" })).toBe(join("/s", "proa", "demo"));
   expect(demoDirectory({ HOME: "/u", XDG_STATE_HOME: "relative" })).toBe(join("/u", ".local", "state", "proa", "demo"));
   expect(demoDirectory({})).toBe(null);
 });
 
-test("endpoints of a forgotten variable are said to be its own, unless the flag names others", async () => {
+test("the hint names PROA_ENDPOINTS as the source of the endpoints, unless the flag overrides it", async () => {
   const endpoint = await desertedEndpoint();
   const env = { PROA_ENDPOINTS: endpoint };
   const hint = `hint: the endpoints come from PROA_ENDPOINTS=${endpoint}: start these nodes, or run: unset PROA_ENDPOINTS\n`;
@@ -23,7 +23,7 @@ test("endpoints of a forgotten variable are said to be its own, unless the flag 
   expect((await proa(["get", "a", "-e", endpoint], { env })).stderr).toContain("hint: start a cluster with proa demo");
 });
 
-test("a running demo is found by the file that it writes", async () => {
+test("a running demo is discovered through its state file", async () => {
   await inTempDirectory((home) => {
     const env = { XDG_STATE_HOME: home };
     const path = demoEndpointsFile(env) ?? "";

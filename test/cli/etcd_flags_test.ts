@@ -69,7 +69,7 @@ test("members on one host get distinct service ports, whatever the order of the 
   }
 });
 
-test("URLs of one address share a listener", async () => {
+test("URLs with the same address share a listener", async () => {
   expect(listenersOf(await read("--listen-client-urls=http://localhost:1,https://127.0.0.1:1/,"))).toEqual([
     { host: "127.0.0.1", port: 1, http: true, https: true, serves: "all" },
   ]);

@@ -1,4 +1,4 @@
-/** `proa kv export` and `proa kv import` as processes before real nodes: any bytes, one revision, whole or refused. */
+/** `proa kv export` and `proa kv import` as processes against real nodes: binary data, a single revision and truncated input. */
 import { expect, test } from "bun:test";
 import { createHash } from "node:crypto";
 import { connect } from "../../src/mod.ts";
@@ -27,7 +27,7 @@ async function contents(client: Client): Promise<readonly string[]> {
   return found;
 }
 
-test("what was exported is imported as it was, whatever its bytes, as of one revision", () =>
+test("export and import round-trip arbitrary bytes at a single revision", () =>
   withNode(async (kv, client) => {
     await client.put("a", "text");
     await client.put(Uint8Array.of(0xff, 0), Uint8Array.of(0xfe));
@@ -58,7 +58,7 @@ test("what was exported is imported as it was, whatever its bytes, as of one rev
     });
   }));
 
-test("an export that is cut off, or a line that is none, is refused", () =>
+test("a truncated export or a malformed line is rejected", () =>
   withNode(async (kv, client) => {
     const header = '{"format":"proa-export","version":1,"revision":2,"prefix":""}\n';
     const key = '{"key":"a","value":"1"}\n';
@@ -79,7 +79,7 @@ test("an export that is cut off, or a line that is none, is refused", () =>
     expect((await client.get("a"))?.text).toBe("1");
   }));
 
-test("the fields of kv batch hold in any form, and a dry run writes nothing", () =>
+test("import honors the fields of kv batch in any format, and a dry run writes nothing", () =>
   withNode(async (kv, client) => {
     await client.put("a", "old");
     const tried = await kv(["import", "--dry-run"], "key;value\na;1\nb;2\n");

@@ -13,7 +13,7 @@ import { run } from "../helpers/run.ts";
 import { inTempDirectory } from "../helpers/temp_directory.ts";
 import { importedFrom } from "./imported.ts";
 
-test("each format is read by its own rules", async () => {
+test("each format is parsed according to its own syntax", async () => {
   for (const [file, content, ...expected] of [
     [
       "a.properties",
@@ -85,7 +85,7 @@ test("ambiguous or malformed input is rejected with its cause", async () => {
     expect(await importedFrom(content, null, { file })).toContain(cause);
 });
 
-test("a note says how doubtful input was read", () =>
+test("a note explains how ambiguous input was interpreted", () =>
   inTempDirectory(async (directory) => {
     const read = async (name: string, content: string): Promise<string> => {
       const file = join(directory, name);
@@ -102,7 +102,7 @@ test("a note says how doubtful input was read", () =>
     expect(await read("a.jsonl", '{"key":"a","value":"ODA4MA=="}\n{"key":"b","value":"b"}')).toBe("ODA4MA==|b");
   }));
 
-test(".env agrees with the runtime's parser on import, and with the shell on export", async () => {
+test(".env matches the runtime's parser on import and the shell on export", async () => {
   const text = "A=1 # c\nexport B='x\ny'\nC=\"a\\nb\"\nD=`'\"`\nE = e \nF=\n";
   const expected = Object.entries(parseEnv(text)).map((pair) => pair.join("="));
   expect(await importedFrom(text, "env")).toEqual(["env", ...expected]);
@@ -111,7 +111,7 @@ test(".env agrees with the runtime's parser on import, and with the shell on exp
   expect((await run("sh", ["-c", `${exported}printf %s "$A"`])).stdout).toBe(value);
 });
 
-test("a directory import follows the links of a Kubernetes volume, but no link to the outside", () =>
+test("a directory import follows the symlinks of a Kubernetes volume, but none that lead outside", () =>
   inTempDirectory((directory) => {
     const volume = join(directory, "volume");
     mkdirSync(join(volume, "..data"), { recursive: true });
@@ -139,7 +139,7 @@ const oddities = [
 ];
 
 for (const format of ["json", "yaml", "env", "dir"] as const) {
-  test(`export as ${format} and import give the same bytes, or the export names a key`, () =>
+  test(`an export as ${format} round-trips through import, or reports the unsupported key`, () =>
     inTempDirectory(async (directory) => {
       const seeds = Number(process.env["PROA_FORMAT_SEEDS"] ?? 200);
       let exported = 0;

@@ -1,4 +1,4 @@
-/** Which global flags hold: flag, environment, default. */
+/** The precedence of global options: flag, environment, default. */
 import { expect, test } from "bun:test";
 import type { Globals } from "../../cli/context.ts";
 import { resolveGlobals } from "../../cli/parser/global_options.ts";
@@ -49,13 +49,13 @@ const environment = {
   PROA_COLOR: "never",
 };
 
-test("without flags and environment the defaults hold", () => {
+test("the defaults apply without flags or environment variables", () => {
   expect(resolveGlobals(noFlags, {})).toEqual(defaults);
   const empty = Object.fromEntries(Object.keys(environment).map((name) => [name, ""]));
   expect(resolveGlobals(noFlags, empty)).toEqual(defaults);
 });
 
-test("the environment holds where no flag is given", () => {
+test("an environment variable applies when no flag is given", () => {
   expect(resolveGlobals(noFlags, environment)).toEqual({
     endpoints: ["a:1", "b:2"],
     tls: { ca: null, cert: "/ada.crt", key: "/ada.key" },
@@ -69,7 +69,7 @@ test("the environment holds where no flag is given", () => {
   });
 });
 
-test("a flag wins over the environment", () => {
+test("a flag overrides an environment variable", () => {
   const flags: GlobalInput = {
     ...noFlags,
     endpoints: ["c:3"],
@@ -95,7 +95,7 @@ test("a flag wins over the environment", () => {
   expect(resolveGlobals({ ...noFlags, json: true }, environment).output).toBe("json");
 });
 
-test("what is wrong in the environment is named", () => {
+test("an invalid environment variable is reported by name", () => {
   for (const [name, value] of [
     ["PROA_TIMEOUT", "soon"],
     ["PROA_OUTPUT", "xml"],
@@ -107,12 +107,12 @@ test("what is wrong in the environment is named", () => {
   }
 });
 
-test("--json and another format contradict each other", () => {
+test("--json conflicts with another output format", () => {
   expect(resolveGlobals({ ...noFlags, json: true, output: "json" }, {}).output).toBe("json");
   expect(() => resolveGlobals({ ...noFlags, json: true, output: "table" }, {})).toThrow(ProaError);
 });
 
-test("colours are for terminals, unless a flag or variable says otherwise", () => {
+test("colour is enabled only on terminals, unless a flag or variable overrides it", () => {
   const [yes, no] = [() => true, () => false];
   expect([wantsColor("auto", {}, yes), wantsColor("auto", {}, no)]).toEqual([true, false]);
   expect([wantsColor("always", { NO_COLOR: "1" }, no), wantsColor("never", {}, yes)]).toEqual([true, false]);

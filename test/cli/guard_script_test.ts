@@ -1,4 +1,4 @@
-/** The guard of `proa lock` in every shell that is here: what it ends, what it lets be, and what the environment cannot change. */
+/** The guard of `proa lock` in every installed shell: which processes it kills, and its independence of the environment. */
 import { describe, expect, test } from "bun:test";
 import { spawn, spawnSync, type ChildProcess } from "node:child_process";
 import { once } from "node:events";
@@ -54,19 +54,19 @@ async function inEach(run: (shell: readonly string[]) => Promise<unknown>, expec
 }
 
 describe(`the guard in ${here.map((shell) => shell.join(" ")).join(", ")}`, () => {
-  test("begins nothing when proa is gone before", () =>
+  test("does not start the program if proa has already exited", () =>
     inEach((shell) => guarded(shell, "echo on", { lines: "", keeps: false }), { status: 125, stdout: "" }));
 
   for (const [when, lines, keeps] of [
-    ["when the time is over", "0.100 0.100\n", true],
-    ["when it is given less time than before", "600.000\n0.100\n", true],
-    ["when proa is gone", "600.000\n", false],
+    ["when the deadline passes", "0.100 0.100\n", true],
+    ["when the deadline is shortened", "600.000\n0.100\n", true],
+    ["when proa exits", "600.000\n", false],
   ] as const) {
-    test(`ends the whole group ${when}`, () =>
+    test(`kills the whole process group ${when}`, () =>
       inEach((shell) => guarded(shell, stubborn, { lines, keeps }), { status: "SIGKILL", stdout: "" }));
   }
 
-  test("lets a program that is given more time end by itself, and what it leaves in the background", () => {
+  test("lets a program and its background processes finish when the deadline is extended", () => {
     const program = "trap : TERM; kill -TERM 0; sleep 2.5; (sleep 0.5; echo later) & echo on; exit 7";
     return inEach((shell) => guarded(shell, program, { lines: "2.000\n600.000\n", keeps: true }), {
       status: 7,
@@ -74,7 +74,7 @@ describe(`the guard in ${here.map((shell) => shell.join(" ")).join(", ")}`, () =
     });
   });
 
-  test("takes nothing from the environment, and changes nothing in it", async () => {
+  test("neither depends on nor modifies the environment", async () => {
     const stranger = spawn("sleep", ["600"]);
     const pid = String(stranger.pid);
     const names = ["times", "turn", "time", "event", "number", "newest", "timer", "seconds", "go"];

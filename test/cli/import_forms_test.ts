@@ -1,4 +1,4 @@
-/** What a file of any form means: its keys and values, or the reason why not. */
+/** The keys and values that each import format yields, and the errors for invalid input. */
 import { describe, expect, test } from "bun:test";
 import { sourceOf } from "../../cli/import/source.ts";
 import type { Form } from "../../cli/import/source.ts";
@@ -47,22 +47,22 @@ const etcd = [
 const consul = ['{"key":"app/city","flags":0,"value":"S8O2bG4="}', '{"key":"app/name","flags":0,"value":"Wm/Dqw=="}'];
 const records = ['{"key":"app/city","value":"Köln"}', '{"key":"app/name","value":"Zoë"}'];
 
-describe("the same two keys", () => {
+describe("the same two keys in each input format", () => {
   for (const [name, form, content] of [
     ["etcdctl get -w json", "etcd", `${header}"kvs":[${etcd.join(",")}],"count":2}\n`],
-    ["the same, laid out by jq", "etcd", `${header}\n  "kvs": [\n ${etcd.join(",\n ")}\n  ],\n  "count": 2\n}\n`],
+    ["etcdctl output formatted by jq", "etcd", `${header}\n  "kvs": [\n ${etcd.join(",\n ")}\n  ],\n  "count": 2\n}\n`],
     ["jq -c '.kvs[]'", "etcd", etcd.join("\n")],
     ["consul kv export", "consul", `[\n\t${consul.join(",\n\t")}\n]`],
-    ["consul, line by line", "consul", consul.join("\r\n")],
-    ["lines of records", "proa", `${records.join("\n\n")}\n`],
-    ["a list of records", "proa", `[${records.join(", ")},]`],
-    ["an object", "json", '{"app/city":"Köln", "app/name":"Zoë"}'],
-    ["a table", "csv", "key,value\napp/city,Köln\napp/name,Zoë\n"],
-    ["a German one", "csv", 'Key;Value\r\n"app/city";Köln\r\n;\r\n\r\n"app/name";"Zoë"\r\n;\r\n'],
-    ["one with a title, and other columns first", "csv", "Prices;;\n;;\nValue;KEY ;\nKöln;app/city;\nZoë;app/name;\n"],
-    ["one with tabs", "tsv", "key\tvalue\napp/city\tKöln\napp/name\tZoë"],
-    ["one with blanks behind commas", "csv", 'sep=,\nkey, value\napp/city, Köln \napp/name, "Zoë"'],
-    ["old Mac line ends", "csv", "key,value\rapp/city,Köln\rapp/name,Zoë\r"],
+    ["consul records, one per line", "consul", consul.join("\r\n")],
+    ["JSON Lines records", "proa", `${records.join("\n\n")}\n`],
+    ["a JSON array of records", "proa", `[${records.join(", ")},]`],
+    ["a JSON object", "json", '{"app/city":"Köln", "app/name":"Zoë"}'],
+    ["CSV", "csv", "key,value\napp/city,Köln\napp/name,Zoë\n"],
+    ["semicolon-separated CSV", "csv", 'Key;Value\r\n"app/city";Köln\r\n;\r\n\r\n"app/name";"Zoë"\r\n;\r\n'],
+    ["CSV with a title and reordered columns", "csv", "Prices;;\n;;\nValue;KEY ;\nKöln;app/city;\nZoë;app/name;\n"],
+    ["TSV", "tsv", "key\tvalue\napp/city\tKöln\napp/name\tZoë"],
+    ["CSV with spaces after commas", "csv", 'sep=,\nkey, value\napp/city, Köln \napp/name, "Zoë"'],
+    ["CSV with CR line endings", "csv", "key,value\rapp/city,Köln\rapp/name,Zoë\r"],
   ] as const) {
     test(name, async () => {
       expect(await read(content)).toEqual([form, ...pair]);
@@ -72,7 +72,7 @@ describe("the same two keys", () => {
   }
 });
 
-test("an object keeps numbers and what is nested as they are written", async () => {
+test("a JSON object keeps numbers and nested values as written", async () => {
   const content = '{"port": 12345678901234567890, "rate": 1.0, "on": true, "list": [1.50, {"a": "b c"}], "empty": ""}';
   expect(await read(content)).toEqual([
     "json",
@@ -87,7 +87,7 @@ test("an object keeps numbers and what is nested as they are written", async () 
   expect(await read('{"key":"a","value":12.50}')).toEqual(["proa", "a=12.50"]);
 });
 
-test("a .env file", async () => {
+test("a .env file is parsed with comments, quotes and multi-line values", async () => {
   const content = [
     "# made by hand",
     "export DB_URL=postgres://u:p@h/db?a=b#c  # the old one",
@@ -104,7 +104,7 @@ test("a .env file", async () => {
   expect(await refusal("A='1'2\n")).toContain("line 1: text follows the quote");
 });
 
-test("cells are text, and quotes hold separators, quotes, blanks and line ends", async () => {
+test("CSV cells are text, and quoted cells may contain separators, quotes, spaces and newlines", async () => {
   const content = 'key;value\na;"x; ""y""\nz "\nb;5" wide\nc;{"a":"b"}\nd;=1+1\ne;\nf;007';
   const values = ['a=x; "y"\nz ', 'b=5" wide', 'c={"a":"b"}', "d==1+1", "e=", "f=007"];
   expect(await read(content)).toEqual(["csv", ...values]);
@@ -113,7 +113,7 @@ test("cells are text, and quotes hold separators, quotes, blanks and line ends",
   expect(await refusal("key,value\na,12,5\n")).toContain('line 2: "5" has no column in the header');
 });
 
-test("what is not known is refused by its name", async () => {
+test("unknown fields, columns and formats are rejected with a specific error", async () => {
   for (const [content, from, reason] of [
     ['{"key":"a","value":"1","colour":"red"}', null, 'line 1: there is no field "colour"'],
     ["key;value;if_absnt\na;1;red", null, 'line 1: there is no column "if_absnt"'],
@@ -143,7 +143,7 @@ test("what is not known is refused by its name", async () => {
   }
 });
 
-test("an export of proa keeps its meaning in each order of its fields", async () => {
+test("a proa export is recognized regardless of field order", async () => {
   const line = '{"key":"test","value":"abcd","create_revision":2,"mod_revision":2,"version":1,"lease":0}';
   const sorted = '{"create_revision":2,"key":"test","lease":0,"mod_revision":2,"value":"abcd","version":1}';
   for (const content of [line, sorted, line.replace(',"lease":0', "")]) {

@@ -1,4 +1,4 @@
-/** What other tools write and people pipe into an import: the keys that they mean, or a refusal that says what to do. */
+/** Importing the output of other tools: the resulting keys, or a rejection with a hint. */
 import { describe, expect, test } from "bun:test";
 import { pairOf } from "../../cli/import/pair.ts";
 import { partsWithoutRepeats, RepeatedKeys } from "../../cli/import/repeated_keys.ts";
@@ -15,15 +15,19 @@ const leaf = { key: "/app/city", value: "Köln", modifiedIndex: 5, createdIndex:
 const short = { key: "/app/sub/x", value: "1", ttl: 100, expiration: "2030-01-01T00:00:00Z" };
 const nodes = [leaf, { key: "/app/sub", dir: true, nodes: [short] }, { key: "/app/none", dir: true }];
 
-describe("JSON that wraps keys", () => {
+describe("JSON wrapper formats", () => {
   for (const [name, content, expected] of [
     ["a ConfigMap", configMap, ["json", "PORT=80", "a.conf=x=1\n"]],
-    ["a list with one", { apiVersion: "v1", kind: "List", items: [configMap] }, ["json", "PORT=80", "a.conf=x=1\n"]],
-    ["a Secret", secret, ["json", "word=Köln"]],
-    ["binary data", { ...configMap, data: {}, binaryData: { b: "S8O2bG4=" } }, ["json", "b=Köln"]],
-    ["a key of etcdctl 2", { action: "get", node: leaf }, ["json", "/app/city=Köln"]],
     [
-      "a tree of it",
+      "a List with one ConfigMap",
+      { apiVersion: "v1", kind: "List", items: [configMap] },
+      ["json", "PORT=80", "a.conf=x=1\n"],
+    ],
+    ["a Secret", secret, ["json", "word=Köln"]],
+    ["a ConfigMap with binaryData", { ...configMap, data: {}, binaryData: { b: "S8O2bG4=" } }, ["json", "b=Köln"]],
+    ["an etcd v2 key", { action: "get", node: leaf }, ["json", "/app/city=Köln"]],
+    [
+      "an etcd v2 directory tree",
       { action: "get", node: { key: "/", dir: true, nodes } },
       ["json", "/app/city=Köln", "/app/sub/x=1"],
     ],
@@ -34,7 +38,7 @@ describe("JSON that wraps keys", () => {
     });
   }
 
-  test("refused where its keys could overwrite each other, or are none", async () => {
+  test("are rejected if their keys could collide or they contain no keys", async () => {
     const list = { apiVersion: "v1", kind: "List", items: [configMap, configMap] };
     expect(await importedFrom(JSON.stringify(list))).toContain("a list of 2 objects");
     expect(await importedFrom('{"apiVersion":"v1","kind":"Pod"}')).toContain("kind Pod");
@@ -42,17 +46,17 @@ describe("JSON that wraps keys", () => {
   });
 });
 
-test("an object of one's own is not taken for an answer of a tool", async () => {
+test("an ordinary JSON object is not mistaken for the output of another tool", async () => {
   expect(await importedFrom('{"header":{"title":"x"}}')).toEqual(["json", 'header={"title":"x"}']);
   expect(await importedFrom('{"flags":"abc","host":"x"}')).toEqual(["json", "flags=abc", "host=x"]);
 });
 
-test("a value of a .env file may look like the header of a table", async () => {
+test("a value in a .env file may resemble a table header", async () => {
   expect(await importedFrom("ORDER_BY=name,key\nA=1\n")).toEqual(["env", "ORDER_BY=name,key", "A=1"]);
   expect(await importedFrom('A=1\nDATA="\nkey,value\na,1"\n')).toEqual(["env", "A=1", "DATA=\nkey,value\na,1"]);
 });
 
-test("what could be lost or taken for a key without a word is refused", async () => {
+test("input that could be silently dropped or misread as a key is rejected", async () => {
   for (const [content, reason] of [
     ['{"a":"1",\n"b":"2", "a" : "3"}', 'line 1: it has the name "a" twice'],
     ['{"a":{"x":[{"y":1,"y":2}]}}', 'the name "y" twice'],
@@ -75,7 +79,7 @@ test("what could be lost or taken for a key without a word is refused", async ()
   ]);
 });
 
-test("keys of etcdctl without any value are refused, unless they are said to be empty", async () => {
+test("etcdctl output without any values is rejected unless the format is given explicitly", async () => {
   const [a, b] = [
     '{"key":"YQ==","create_revision":2,"mod_revision":2,"version":1',
     '{"key":"Yg==","create_revision":2',
@@ -85,7 +89,7 @@ test("keys of etcdctl without any value are refused, unless they are said to be 
   expect(await importedFrom(`{"kvs":[${a}},${b},"value":"MQ=="}]}`)).toEqual(["etcd", "a=", "b=1"]);
 });
 
-test("a repeated key begins a part of its own and is told", () => {
+test("a duplicate key starts a new batch and is reported", () => {
   const pairs = ["a", "b", "a", "c", "a"].map((key, at) => pairOf({ key, value: "1" }, at + 1));
   expect(partsWithoutRepeats(pairs).map((part) => part.map(({ line }) => line))).toEqual([[1, 2], [3, 4], [5]]);
   const repeated = new RepeatedKeys();
@@ -95,14 +99,14 @@ test("a repeated key begins a part of its own and is told", () => {
   expect(repeated.note).toContain("line 3 has the key of line 1, and 1 more keys are repeated");
 });
 
-test("objects one after another each have their names as keys", async () => {
+test("the property names of concatenated JSON objects become keys", async () => {
   expect(await importedFrom('{"a":"1"}{"b":"2"}\n{"a":"3","c":"4"}')).toEqual(["json", "a=1", "b=2", "a=3", "c=4"]);
   expect(await importedFrom('{"a":"1"}\n{"key":"a","value":"2"}')).toEqual(["proa", "a=1", "a=2"]);
   const lines = '{"name":"a"}\n{"name":"b"}';
   expect(await importedFrom(lines, "json")).toEqual(["json", "name=a", "name=b"]);
 });
 
-test("a text of another tool is refused with the command that writes one to import", async () => {
+test("unsupported output of another tool is rejected with a command that produces importable output", async () => {
   for (const [content, remedy] of [
     ['"ClusterID" : 1\n"Key" : "a"\n', "-w json"],
     ['1) "a"\n2) "b"\n', "redis-cli --json"],
@@ -113,12 +117,12 @@ test("a text of another tool is refused with the command that writes one to impo
   }
 });
 
-test("what kv get --json prints is a record", async () => {
+test("the output of kv get --json is imported as a record", async () => {
   const stamps = '"create_revision":38,"mod_revision":40,"version":2,"lease":0,"revision":41';
   expect(await importedFrom(`{"key":"a","value":"2",${stamps}}\n`)).toEqual(["proa", "a=2"]);
 });
 
-test("lines that are drawn under a header are no keys", async () => {
+test("separator lines under a table header are not imported as keys", async () => {
   for (const content of [
     "| key | value |\n|:----|------:|\n| a | 1 |\n",
     " key | value \n-----+-------\n a   | 1\n(1 row)\n\n",

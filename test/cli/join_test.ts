@@ -1,4 +1,4 @@
-/** What a node that is to join learns from a running cluster, and what it is refused. */
+/** The information that a joining node gets from a running cluster, and the reasons for rejecting a join. */
 import { expect, test } from "bun:test";
 import { runningCluster } from "../../cli/commands/node/join.ts";
 import { ProaError } from "../../src/lib/errors.ts";
@@ -25,7 +25,7 @@ async function refused(endpoint: string, id: number, directory: string): Promise
   throw new Error("it was not refused");
 }
 
-test("a new node learns which cluster it is, and where its nodes listen", () =>
+test("a joining node learns the cluster identity and the member addresses", () =>
   inTempDirectory((directory) =>
     withServers([node()], async ({ endpoint }) => {
       const cluster = { cluster: "shop", clusterId, servers };
@@ -34,7 +34,7 @@ test("a new node learns which cluster it is, and where its nodes listen", () =>
     }),
   ));
 
-test("an id that has left, or that votes without its disk, does not come back (rule P13)", () =>
+test("the id of a removed node, or of a voter that lost its disk, cannot rejoin (rule P13)", () =>
   inTempDirectory((directory) =>
     withServers([node()], async ({ endpoint }) => {
       expect(await refused(endpoint, 9, directory)).toMatch(
@@ -49,7 +49,7 @@ test("an id that has left, or that votes without its disk, does not come back (r
     }),
   ));
 
-test("a node that has joined before starts without an answer; a new node does not", () =>
+test("a node that has already joined starts while the cluster is unreachable; a new node does not", () =>
   inTempDirectory(async (directory) => {
     const endpoint = await desertedEndpoint();
     expect(await refused(endpoint, 5, directory)).toContain("UNREACHABLE");
@@ -61,7 +61,7 @@ test("a node that has joined before starts without an answer; a new node does no
     });
   }));
 
-test("a directory of another cluster is refused, and so is an endpoint that is no member", () =>
+test("a directory of another cluster and an endpoint that is not a member are rejected", () =>
   inTempDirectory(async (directory) => {
     await withServers([foreignNode(() => ok({})), node({ removed: true })], async (stranger, gone) => {
       expect(await refused(stranger.endpoint, 5, directory)).toContain("is not a proa node");
@@ -85,7 +85,7 @@ for (const [status, code, reported] of [
   [404, "NOT_FOUND", "no such user"],
   [400, "INVALID_REQUEST", "the second error"],
 ] as const) {
-  test(`a cluster with users responds to the request for its members with ${status}`, () =>
+  test(`joining a cluster with users reports the right error when the members request returns ${status}`, () =>
     inTempDirectory((directory) => {
       const server = foreignNode(({ path }) =>
         path === "/api/status"

@@ -1,11 +1,11 @@
-/** `proa leader show --check`: whether the node here, or the one that is named, leads. */
+/** `proa leader show --check`: whether the local or the given node is the leader. */
 import { expect, test } from "bun:test";
 import { endpointsHere } from "../../cli/commands/leader/check.ts";
 import { withCluster } from "../service/service_cluster.ts";
 import { enoughTime } from "../helpers/enough_time.ts";
 import { jsonObject, proa } from "./proa.ts";
 
-test("the exit status says whether this machine leads, as a majority confirms", () =>
+test("the exit status reports whether this machine is the leader, as confirmed by a majority", () =>
   withCluster(3, async (cluster) => {
     const leader = await cluster.leader();
     const follower = await cluster.follower();
@@ -28,7 +28,7 @@ test("the exit status says whether this machine leads, as a majority confirms", 
     expect([alone[0], alone[1].includes('"leader":')]).toEqual([7, false]);
   }));
 
-test("this machine is where its own addresses lead", async () => {
+test("an endpoint is local if it resolves to an address of this machine", async () => {
   const endpoints = ["127.0.0.1:5001", "127.8.9.1:5001", "localhost:5002", "192.0.2.7:5001", "[2001:db8::1]:5001"];
   expect(await endpointsHere(endpoints)).toEqual(endpoints.slice(0, 3));
 });

@@ -1,4 +1,4 @@
-/** `proa lease`, and puts that are attached to leases, as processes before a real node. */
+/** `proa lease`, and puts that are attached to leases, as processes against a real node. */
 import { expect, test } from "bun:test";
 import { once } from "node:events";
 import { type AddressInfo, createServer } from "node:net";
@@ -46,7 +46,7 @@ test(
 );
 
 test(
-  "mistakes have their exit codes",
+  "lease errors exit with the appropriate codes",
   () =>
     withNode(async (run) => {
       await run("lease", "grant", "1m", "--id", "7");
@@ -67,7 +67,7 @@ test(
   60_000,
 );
 
-test("keepalive that never renewed is no success", async () => {
+test("keepalive fails if no renewal succeeded", async () => {
   const silent = createServer().listen(0, "127.0.0.1"); // takes connections and says nothing, as a stopped process does
   await once(silent, "listening");
   const { port } = silent.address() as AddressInfo;
@@ -78,7 +78,7 @@ test("keepalive that never renewed is no success", async () => {
 });
 
 test(
-  "keepalive renews until its time is over, and says so when the lease is gone",
+  "keepalive renews until its timeout, and reports when the lease no longer exists",
   () =>
     withNode(async (run) => {
       await run("lease", "grant", "4s", "--id", "7");

@@ -1,4 +1,4 @@
-/** Lines of files as they arrive: every encoding and line end, and what is no text. */
+/** Streaming the lines of a file: every encoding and line ending, and binary input. */
 import { expect, test } from "bun:test";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -21,7 +21,7 @@ async function linesIn(path: string): Promise<readonly string[]> {
   return found;
 }
 
-test("the same lines, however the file was saved", () =>
+test("returns the same lines for every encoding and line ending", () =>
   inTempDirectory(async (directory) => {
     const path = join(directory, "lines");
     const lines = text.split("\n").map((line, at) => `${at + 1} ${line}`);
@@ -39,7 +39,7 @@ test("the same lines, however the file was saved", () =>
     }
   }));
 
-test("characters and line ends may lie on the border of two pieces", () =>
+test("characters and line endings may span chunk boundaries", () =>
   inTempDirectory(async (directory) => {
     const path = join(directory, "long");
     const line = "é😀".repeat(40_000); // two bytes, then four: no border is a multiple of them
@@ -49,7 +49,7 @@ test("characters and line ends may lie on the border of two pieces", () =>
     }
   }));
 
-test("a file that is no text, or too long, is refused before it is read whole", () =>
+test("a binary or oversized file is rejected before it is fully read", () =>
   inTempDirectory(async (directory) => {
     const path = join(directory, "other");
     writeFileSync(path, Uint8Array.of(0x1f, 0x8b, 8, 0, 0, 0));

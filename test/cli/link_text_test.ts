@@ -1,4 +1,4 @@
-/** Groups, links, shares and delays as people type them for `proa demo`: the right reading, or what is wrong and the right form. */
+/** Parsing of the groups, links, percentages and delays of `proa demo`, and the errors for invalid input. */
 import { expect, test } from "bun:test";
 import { delayText, groupsText, linksText, shareText } from "../../cli/commands/demo/link_text.ts";
 import { InvalidValueError, type Parse } from "../../cli/parser/command.ts";
@@ -15,7 +15,7 @@ function readings(parse: Parse<unknown>, ...texts: readonly string[]): readonly 
   });
 }
 
-test("groups", () => {
+test("parses node groups", () => {
   expect(readings(groupsText, "1/2,3", "2,3/1", " 1 / 2, 3 ", "1/2/3", "leader", "leader/2")).toEqual([
     [[1], [2, 3]],
     [[2, 3], [1]],
@@ -31,7 +31,7 @@ test("groups", () => {
   );
 });
 
-test("links", () => {
+test("parses links", () => {
   expect(readings(linksText, "1-2", "2 - 1", "1–2", "1-2,1-3", "1-2,3", "leader-2", "all")).toEqual([
     [[[1], [2]]],
     [[[2], [1]]],
@@ -48,7 +48,7 @@ test("links", () => {
     expect(wrong).toMatch(/1-2|node id/);
 });
 
-test("shares", () => {
+test("parses percentages and fractions", () => {
   expect(readings(shareText, "20%", "0.2", "50", "100%", "0", "0%", "1%", "0.5%", "12.5", ".2", "20 %")).toEqual([
     0.2, 0.2, 0.5, 1, 0, 0, 0.01, 0.005, 0.125, 0.2, 0.2,
   ]);
@@ -56,7 +56,7 @@ test("shares", () => {
   for (const wrong of readings(shareText, "101%", "-5%", "half", "", "20%%", "0,2")) expect(wrong).toContain("20%");
 });
 
-test("delays", () => {
+test("parses delays", () => {
   expect(readings(delayText, "50ms", "0.5s", "0", "0ms")).toEqual([50, 500, 0, 0]);
   expect(readings(delayText, "50", "1.5")).toEqual([
     "it has no unit: type 50ms or 50s",

@@ -1,9 +1,9 @@
-/** How `proa log show` names commands: everything but values. */
+/** How `proa log show` describes commands. Values are never printed. */
 import { expect, test } from "bun:test";
 import { commandsIn } from "../../cli/commands/log/entry_text.ts";
 import { type TestCommand, compact, lease, payloadOf, put } from "../store/driver.ts";
 
-test("each command has its words, and its fields in JSON", () => {
+test("each command has a text description and JSON fields", () => {
   const id = { born: 41, session: "abc", seq: 2 };
   const commands: readonly TestCommand[] = [
     { ...put("a", "hello", 3), lease: 7 },

@@ -1,4 +1,4 @@
-/** `proa log diff`: where two logs part, and which of them a cluster keeps. */
+/** `proa log diff`: where two logs diverge, and which log a cluster keeps. */
 import { join } from "node:path";
 import { expect, test } from "bun:test";
 import { ByteWriter } from "../../src/lib/byte_writer.ts";
@@ -45,35 +45,35 @@ const cases: readonly (readonly [
   facts: Readonly<Record<string, unknown>>,
 ])[] = [
   [
-    "the log whose entry is committed is right",
+    "the log with the committed entry is correct",
     { terms: [1, 1, 1, 3], committed: 4 },
     { terms: [1, 1, 1, 2, 2, 2], committed: 2 },
     7,
     { same_to: 3, parts_at: 4, right: "a", certain: true },
   ],
   [
-    "without a commit the log that wins an election is likely to be right",
+    "without a committed entry, the log that would win an election is probably correct",
     { terms: [1, 1, 2, 2, 2] },
     { terms: [1, 1, 3] },
     7,
     { same_to: 2, parts_at: 3, right: "b", certain: false },
   ],
   [
-    "two commits that contradict each other decide nothing",
+    "conflicting committed entries are inconclusive",
     { terms: [2], committed: 1 },
     { terms: [1, 1], committed: 2 },
     7,
     { same_to: null, parts_at: 1, right: null, certain: false },
   ],
   [
-    "a log that only goes on is no contradiction",
+    "a log that extends the other does not diverge",
     { terms: [1, 1, 1], committed: 3 },
     { terms: [1, 1, 1, 4, 4] },
     0,
     { same_to: 3, parts_at: null, right: "b", certain: true },
   ],
   [
-    "equal logs are equal",
+    "identical logs do not diverge",
     { terms: [1, 1] },
     { terms: [1, 1] },
     0,
@@ -99,7 +99,7 @@ for (const [what, a, b, status, facts] of cases) {
 }
 
 test(
-  "people read both entries, and what becomes of the wrong one",
+  "the text output shows both diverging entries and explains which one is dropped",
   () =>
     inTempDirectory(async (root) => {
       const [a, b] = [join(root, "a"), join(root, "b")];
@@ -122,7 +122,7 @@ test(
 );
 
 test(
-  "a damaged entry is wrong, and logs of two clusters are not compared",
+  "a corrupt entry counts as incorrect, and logs of different clusters are not compared",
   () =>
     inTempDirectory(async (root) => {
       const [a, b, c] = [join(root, "a"), join(root, "b"), join(root, "c")];

@@ -44,7 +44,7 @@ function written(root: string): string {
 }
 
 test(
-  "log show prints entries with their commands, for people and for scripts",
+  "log show prints entries with their commands, as text and as JSON",
   () =>
     inTempDirectory(async (root) => {
       const directory = written(root);

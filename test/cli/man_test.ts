@@ -1,4 +1,4 @@
-/** Manual pages: one for each command, in which texts are never taken for macros. */
+/** Manual pages: one for each command, with text escaped so that it is never read as a macro. */
 import { expect, test } from "bun:test";
 import { spawnSync } from "node:child_process";
 import { manualPages } from "../../cli/commands/man/pages.ts";
@@ -15,7 +15,7 @@ test("there is a page for proa, each group and each command", () => {
 
 const hasMan = spawnSync("groff", ["--version"], { stdio: "ignore" }).status === 0;
 
-test.skipIf(!hasMan)("groff finds nothing to complain about, and shows options as they are typed", () => {
+test.skipIf(!hasMan)("groff reports no warnings and renders options verbatim", () => {
   const all = [...pages.values()].join("");
   const { stdout, stderr } = spawnSync("groff", ["-man", "-Tutf8", "-ww"], { input: all, encoding: "utf8" });
   expect(stderr).toBe("");

@@ -1,4 +1,4 @@
-/** The verbs that change members, before a node that is not ours: what they send, what they print, and how they end. */
+/** The membership subcommands against a stub node: requests, output and exit statuses. */
 import { expect, test } from "bun:test";
 import { existsSync } from "node:fs";
 import { join } from "node:path";
@@ -26,7 +26,7 @@ function changed(changed: boolean, after: object): ReturnType<typeof ok> {
   return ok({ changed, before, after });
 }
 
-test("members shows a line for each node, or all of it in JSON", () =>
+test("members prints one line per node, or the full membership as JSON", () =>
   withServers([clusterNode([], () => ok({}))], async ({ endpoint }) => {
     const { status, stdout } = await proa(["cluster", "members", "-e", endpoint]);
     expect(status).toBe(0);
@@ -41,7 +41,7 @@ test("members shows a line for each node, or all of it in JSON", () =>
     expect(jsonObject((await proa(["cluster", "members", "--json", "-e", endpoint])).stdout)).toEqual(members);
   }));
 
-test("a plan shows voters and quorum before and after, and asks for nothing else", async () => {
+test("--plan shows voters and quorum before and after, and sends only the plan request", async () => {
   const sent: unknown[] = [];
   const node = clusterNode(sent, () => changed(false, { voters: [1, 2], learners: [] }));
   await withServers([node], async ({ endpoint }) => {
@@ -70,7 +70,7 @@ test("a plan shows voters and quorum before and after, and asks for nothing else
   ]);
 });
 
-test("add adds and promotes; --learner stops before that; a learner that is there already is only promoted", async () => {
+test("add adds and promotes, --learner skips the promotion, and an existing learner is only promoted", async () => {
   const sent: unknown[] = [];
   const node = clusterNode(sent, (body) =>
     changed(true, "add" in body ? { voters: [1, 2, 3], learners: [5] } : { voters: [1, 2, 3, 5], learners: [] }),
@@ -92,7 +92,7 @@ test("add adds and promotes; --learner stops before that; a learner that is ther
   ]);
 });
 
-test("a node that has not caught up in time is told how to be started, and that it was added", async () => {
+test("if an added node does not catch up in time, the error explains how to start and promote it", async () => {
   const node = clusterNode([], (body) =>
     "add" in body
       ? changed(true, { voters: [1, 2, 3], learners: [5] })
@@ -118,7 +118,7 @@ test("a node that has not caught up in time is told how to be started, and that 
   });
 });
 
-test("what the cluster refuses ends with the exit status of its code", async () => {
+test("a rejected change exits with the status of its error code", async () => {
   const codes = { MEMBERSHIP_REFUSED: [409, 3], NOT_FOUND: [404, 5] } as const;
   for (const [code, [httpStatus, exit]] of Object.entries(codes)) {
     const node = clusterNode([], () => refusal(httpStatus, { code, exit, message: "Cannot: no", hint: "do this" }));
@@ -129,7 +129,7 @@ test("what the cluster refuses ends with the exit status of its code", async () 
   }
 });
 
-test("a change that was sent and not answered is not repeated", async () => {
+test("a change that was sent but got no response is not retried", async () => {
   let posts = 0;
   const node: Promise<ForeignServer> = readyNode(({ method }) =>
     method === "POST" && ++posts > 0 ? "cut" : ok(members),
@@ -140,7 +140,7 @@ test("a change that was sent and not answered is not repeated", async () => {
   });
 });
 
-test("a command does not wait for a node that has left", async () => {
+test("a command does not wait for a removed node", async () => {
   const body = JSON.stringify({ ok: false, reasons: ["this node has left"], elsewhere: ["h:5002"] });
   await withServers([foreignNode(() => ({ status: 503, body }))], async ({ endpoint }) => {
     const { status, stderr } = await proa(["kv", "put", "a", "1", "--timeout", "10m", "-e", endpoint]);
@@ -150,7 +150,7 @@ test("a command does not wait for a node that has left", async () => {
   });
 });
 
-test("wait members returns when exactly those vote and no change is under way, and ends with 124 otherwise", async () => {
+test("wait members returns once the voters match and no change is in progress, or exits with 124", async () => {
   const leading = { id: 2, role: "leader", term: 8, leader: 2 };
   const nodeWith = (outgoing: readonly number[]): Promise<ForeignServer> =>
     foreignNode(() => ok(report(leading, { members: { voters: [1, 2, 3], outgoing, learners: [4] }, servers: [] })));
@@ -169,7 +169,7 @@ test("wait members returns when exactly those vote and no change is under way, a
   });
 });
 
-test("the voters and observers of a new cluster must fit the server list", () =>
+test("the voters and observers of a new cluster must match the server list", () =>
   inTempDirectory(async (directory) => {
     const data = join(directory, "n1");
     const list = "1,127.0.0.1:4001;2,127.0.0.1:4002;3,127.0.0.1:4003";
@@ -190,7 +190,7 @@ test("the voters and observers of a new cluster must fit the server list", () =>
     expect(existsSync(data)).toBe(false);
   }));
 
-test("wrong arguments are refused before a node is asked", async () => {
+test("invalid arguments are rejected before any node is contacted", async () => {
   await withServers([foreignNode(() => ok({}))], async ({ endpoint, requests }) => {
     const wrong: readonly (readonly [args: readonly string[], says: string])[] = [
       [["add", "4"], "address"],

@@ -1,4 +1,4 @@
-/** What a probe makes of the ends of its puts: counts, latencies, and windows without service. */
+/** How a probe summarizes its puts: counts, latencies and downtime windows. */
 import { expect, test } from "bun:test";
 import { type ProbedPut, ProbeRecord, putJson, putText, summaryText } from "../../cli/commands/probe/record.ts";
 
@@ -15,14 +15,14 @@ function recordOf(...puts: readonly (readonly [outcome: ProbedPut["outcome"], to
   return record;
 }
 
-test("nothing failed: no window", () => {
+test("no downtime is reported when no put fails", () => {
   const summary = recordOf(["ok", 2], ["ok", 4]).summary();
   expect(summary).toMatchObject({ puts: 2, ok: 2, max_us: 4000, windows: [] });
   expect(summaryText(summary)).toContain("no downtime");
   expect(summaryText(new ProbeRecord(1000).summary())).toBe("0 puts: 0 ok, 0 not applied, 0 unknown\n");
 });
 
-test("a window lasts from the first put that failed to the next acknowledgement", () => {
+test("a downtime window lasts from the first failed put to the next acknowledgement", () => {
   const { windows, not_applied, unknown } = recordOf(
     ["ok", 2],
     ["unknown", 500],
@@ -43,7 +43,7 @@ test("a window lasts from the first put that failed to the next acknowledgement"
   ]);
 });
 
-test("a put that is slower than the interval is a window of its own; one that never ends is reported as such", () => {
+test("a put slower than the interval counts as downtime, and an unfinished window is reported as open", () => {
   const summary = recordOf(["ok", 1400], ["ok", 1], ["unknown", 900]).summary();
   expect(summary.windows.map(({ ms, to, reason }) => [ms, to === null, reason])).toEqual([
     [1400, false, null],
@@ -54,7 +54,7 @@ test("a put that is slower than the interval is a window of its own; one that ne
   );
 });
 
-test("one put for people and for programs", () => {
+test("a put is formatted as text and as JSON", () => {
   const put = { number: 3, sentAt: 1000, endedAt: 1002.5, outcome: "ok", revision: 9, reason: null } as const;
   expect(putText(put)).toBe("00:00:01.000Z  3  ok rev=9  2.5 ms\n");
   expect(putJson(put)).toEqual({

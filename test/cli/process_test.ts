@@ -1,4 +1,4 @@
-/** The command line as a process: exit statuses, what goes to which stream, and every byte of it. */
+/** The CLI as a process: exit statuses and the exact output on each stream. */
 import { describe, expect, test } from "bun:test";
 import { spawn } from "node:child_process";
 import { mkdirSync, writeFileSync } from "node:fs";
@@ -30,7 +30,7 @@ function found(body: string | Uint8Array): Reaction {
 }
 
 describe("usage", () => {
-  test("help and version go to stdout, with 0", async () => {
+  test("help and version print to stdout and exit with 0", async () => {
     const help = await proa(["help", "kv", "put"]);
     expect([help.status, help.stderr]).toEqual([0, ""]);
     expect(help.stdout).toContain("proa kv put <key> <value>");
@@ -40,14 +40,14 @@ describe("usage", () => {
     expect(Object.keys(json)).toEqual(["version", "runtime", "runtime_version", "platform"]);
   });
 
-  test("a missing verb shows what there is, on stderr, with 2", async () => {
+  test("a missing subcommand lists the subcommands on stderr and exits with 2", async () => {
     const { status, stdout, stderr } = await proa(["kv"]);
     expect([status, stdout]).toEqual([2, ""]);
     expect(stderr).toContain("  ls ");
     expect(stderr.endsWith("proa: error: Cannot run proa kv: a verb is missing\nhint: see proa help kv\n")).toBe(true);
   });
 
-  test("a mistake is one line and a hint, or one object", async () => {
+  test("a usage error prints one line and a hint, or one JSON object", async () => {
     const { status, stdout, stderr } = await proa(["kv", "gte", "a"]);
     expect([status, stdout]).toEqual([2, ""]);
     expect(stderr).toBe(
@@ -65,7 +65,7 @@ describe("usage", () => {
     expect(jsonError(fromEnvironment.stderr)["exit"]).toBe(2);
   });
 
-  test("contradictions are refused before anything is asked", async () => {
+  test("conflicting or invalid arguments are rejected before any request is sent", async () => {
     for (const args of [
       ["kv", "put", "a", "b", "--if-absent", "--if-rev", "1"],
       ["kv", "put", "", "b"],
@@ -85,7 +85,7 @@ describe("usage", () => {
 });
 
 describe("kv", () => {
-  test("get writes exactly the bytes", async () => {
+  test("get writes exactly the bytes of the value", async () => {
     const value = "no newline, a zero \0 and a long tail ".repeat(40_000); // far more than a pipe holds
     await withServers([foreignNode(() => found(value))], async ({ endpoint }) => {
       const { status, stdout, stderr } = await proa(["kv", "get", "a", "-e", endpoint]);
@@ -93,7 +93,7 @@ describe("kv", () => {
     });
   });
 
-  test("get ends with 0 when the reader goes away", async () => {
+  test("get exits with 0 when the reader closes the pipe", async () => {
     await withServers([foreignNode(() => found("x".repeat(1024 * 1024)))], async ({ endpoint }) => {
       const [program, ...before] = proaCommand;
       const child = spawn(program, [...before, "kv", "get", "a", "-e", endpoint], {
@@ -106,7 +106,7 @@ describe("kv", () => {
     });
   });
 
-  test("get tells the revisions in JSON", async () => {
+  test("get reports the revisions in JSON", async () => {
     await withServers([foreignNode(() => found(Uint8Array.of(0xff)))], async ({ endpoint }) => {
       const { stdout } = await proa(["--json", "kv", "get", "a", "-e", endpoint]);
       expect(stdout).toBe(
@@ -115,7 +115,7 @@ describe("kv", () => {
     });
   });
 
-  test("get of a missing key ends with 5", async () => {
+  test("get of a missing key exits with 5", async () => {
     const missing = refusal(404, { code: "NOT_FOUND", exit: 5, message: "Cannot get: there is no such key" });
     await withServers([foreignNode(() => missing)], async ({ endpoint }) => {
       const { status, stdout, stderr } = await proa(["kv", "get", "a", "-e", endpoint]);
@@ -123,7 +123,7 @@ describe("kv", () => {
     });
   });
 
-  test("put takes its value from the line, from stdin and from a file", async () => {
+  test("put reads its value from an argument, stdin or a file", async () => {
     const values: string[] = [];
     const node = readyNode(({ body }) => {
       values.push(new TextDecoder().decode(body));
@@ -145,7 +145,7 @@ describe("kv", () => {
     expect(values).toEqual(["from the line", "from stdin\n", "from a file\n", "-5"]);
   });
 
-  test("put refuses a value over the limit without sending it", async () => {
+  test("put rejects an oversized value without sending it", async () => {
     await withServers([readyNode(() => ok({}))], async ({ endpoint, requests }) => {
       const { status, stderr } = await proa(["kv", "put", "a", "-", "-e", endpoint], {
         stdin: "x".repeat(1024 * 1024 + 1),
@@ -158,7 +158,7 @@ describe("kv", () => {
     });
   });
 
-  test("put whose precondition fails ends with 6 and the revision", async () => {
+  test("put with a failed precondition exits with 6 and reports the revision", async () => {
     const failed = refusal(412, {
       code: "PRECONDITION_FAILED",
       exit: 6,
@@ -171,7 +171,7 @@ describe("kv", () => {
     });
   });
 
-  test("put whose answer is lost is sent again under its id, and ends with 4", async () => {
+  test("put is retried with the same request id when the response is lost, and exits with 4", async () => {
     await withServers([readyNode(() => "cut")], async ({ endpoint, requests }) => {
       const { status, stdout, stderr } = await proa([
         "kv",
@@ -191,7 +191,7 @@ describe("kv", () => {
     });
   });
 
-  test("del of nothing ends with 5, or with 0 where that is wanted", async () => {
+  test("del of a missing key exits with 5, or with 0 under --ignore-missing", async () => {
     await withServers([readyNode(() => ok({ revision: 9, deleted: 0 }))], async ({ endpoint }) => {
       expect((await proa(["kv", "del", "a", "-e", endpoint])).status).toBe(5);
       const ignored = await proa(["kv", "del", "a", "--ignore-missing", "-e", endpoint]);
@@ -199,7 +199,7 @@ describe("kv", () => {
     });
   });
 
-  test("del says how much of a range it deleted", async () => {
+  test("del reports how many keys of a range it deleted", async () => {
     await withServers([readyNode(() => ok({ revision: 9, deleted: 1 }))], async ({ endpoint, requests }) => {
       expect((await proa(["kv", "del", "a", "-e", endpoint])).stdout).toBe("ok rev=9\n");
       expect((await proa(["kv", "del", "--prefix", "a", "-e", endpoint])).stdout).toBe("ok rev=9 deleted=1\n");
@@ -225,7 +225,7 @@ describe("kv", () => {
     };
     const lister = ({ path }: Received): Reaction => ok(pages[/start=([^&]*)/.exec(path)?.[1] ?? "?"]);
 
-    test("prints a key a line through all pages", async () => {
+    test("prints one key per line across all pages", async () => {
       await withServers([foreignNode(lister)], async ({ endpoint, requests }) => {
         const { status, stdout, stderr } = await proa(["kv", "ls", "-e", endpoint]);
         expect([status, stdout, stderr]).toEqual([0, "a\n\\xff\nb\n", ""]);
@@ -236,7 +236,7 @@ describe("kv", () => {
       });
     });
 
-    test("keeps to its range on every page", async () => {
+    test("stays within its range on every page", async () => {
       await withServers([foreignNode(lister)], async ({ endpoint, requests }) => {
         expect((await proa(["kv", "ls", "--end", "z", "-e", endpoint])).stdout).toBe("a\n\\xff\nb\n");
         expect(requests.map((request) => request.includes("&end=z&"))).toEqual([true, true]);
@@ -261,7 +261,7 @@ describe("kv", () => {
       });
     });
 
-    test("stops at its limit and says how to go on", async () => {
+    test("stops at the limit and explains how to continue", async () => {
       await withServers([foreignNode(lister)], async ({ endpoint, requests }) => {
         const { status, stdout, stderr } = await proa(["kv", "ls", "--limit", "2", "-e", endpoint]);
         expect([status, stdout]).toEqual([0, "a\n\\xff\n"]);
@@ -286,7 +286,7 @@ describe("kv", () => {
 });
 
 describe("endpoints", () => {
-  test("are those of the running demo unless others are named", async () => {
+  test("default to the running demo", async () => {
     await withServers([foreignNode(() => found("from the demo"))], async ({ endpoint }) => {
       await inTempDirectory(async (state) => {
         mkdirSync(join(state, "proa", "demo"), { recursive: true });
@@ -296,7 +296,7 @@ describe("endpoints", () => {
     });
   });
 
-  test("without a listener are exit 3, with what was tried", async () => {
+  test("that refuse connections cause exit 3, with a list of the attempts", async () => {
     const [one, two] = [await desertedEndpoint(), await desertedEndpoint()];
     const { status, stdout, stderr } = await proa(["kv", "get", "a", "-e", `${one},${two}`]);
     expect([status, stdout]).toEqual([3, ""]);
@@ -306,7 +306,7 @@ describe("endpoints", () => {
     );
   });
 
-  test("are asked without a proxy, and --verbose tells about it", async () => {
+  test("are contacted without a proxy, and --verbose logs each request", async () => {
     await withServers([foreignNode(() => found("v"))], async ({ endpoint }) => {
       const proxy = `http://${await desertedEndpoint()}`;
       const env = { HTTP_PROXY: proxy, http_proxy: proxy, ALL_PROXY: proxy, all_proxy: proxy };
@@ -346,7 +346,7 @@ describe("leader, cluster and wait", () => {
     });
   });
 
-  test("leader show tells what any node knows", async () => {
+  test("leader show prints the leader that any node reports", async () => {
     const knows = ok(
       report({ id: 1, role: "follower", term: 8, leader: 3 }, { servers: [{ id: 3, service: "127.0.0.1:5003" }] }),
     );
@@ -391,7 +391,7 @@ describe("leader, cluster and wait", () => {
     ["SIGINT", 130],
     ["SIGTERM", 143],
   ] as const) {
-    test(`cluster status --watch goes on until ${signal}, and ends with ${exit}`, async () => {
+    test(`cluster status --watch runs until ${signal} and exits with ${exit}`, async () => {
       const reaction = await status();
       await withServers([foreignNode(() => reaction)], async ({ endpoint }) => {
         const [program, ...before] = proaCommand;
@@ -439,7 +439,7 @@ describe("leader, cluster and wait", () => {
     });
   });
 
-  test("wait ends with 124 when its time is over", async () => {
+  test("wait exits with 124 on timeout", async () => {
     const reaction = await status();
     const unready: Reaction = {
       status: 503,

@@ -1,4 +1,4 @@
-/** `proa node recover` on directories that are damaged, in use or not to be touched yet. */
+/** `proa node recover` on directories that are corrupt or in use, and without confirmation. */
 import { expect, test } from "bun:test";
 import {
   chownSync,
@@ -38,7 +38,7 @@ const contentOf = (directory: string): readonly (readonly [name: string, bytes: 
     .map(({ name, parentPath }) => [name, readFileSync(join(parentPath, name), "base64")] as const)
     .sort(([a], [b]) => (a < b ? -1 : 1));
 
-test("without a yes nothing is changed, and what may be lost is said", () =>
+test("without confirmation, recover changes nothing and reports the possible data loss", () =>
   inTempDirectory(async (parent) => {
     const data = join(parent, "n");
     writeTenPuts(data);
@@ -51,7 +51,7 @@ test("without a yes nothing is changed, and what may be lost is said", () =>
     expect([readdirSync(parent), contentOf(data)]).toEqual([["n"], before]);
   }));
 
-test("a new cluster has what is before the damage, and the old directory stays as it was", () =>
+test("the new cluster has the entries before the corruption, and the old directory is unchanged", () =>
   inTempDirectory(async (parent) => {
     const [data, link] = [join(parent, "n"), join(parent, "link")];
     writeTenPuts(data);
@@ -73,7 +73,7 @@ test("a new cluster has what is before the damage, and the old directory stays a
     expect(identity.clusterId).not.toBe(testIdentity.clusterId);
   }));
 
-test("save and recover name the alarm of a quarantined node", () =>
+test("save and recover report the alarm of a quarantined node", () =>
   inTempDirectory(async (parent) => {
     const [data, file] = [join(parent, "n"), join(parent, "backup")];
     writeTenPuts(data);
@@ -109,7 +109,7 @@ test.skipIf(noStrace !== null)(
     }),
 );
 
-test("a directory is refused while a node runs on it, and where nothing says where the node listens", () =>
+test("recover rejects a directory that is in use, or whose node address is unknown", () =>
   inTempDirectory(async (parent) => {
     const data = join(parent, "n");
     writeTenPuts(data);
@@ -122,19 +122,21 @@ test("a directory is refused while a node runs on it, and where nothing says whe
     expect(readdirSync(parent)).toEqual(["n"]);
   }));
 
-test.skipIf(process.platform !== "linux" || !existsSync(terminalProgram))("on a terminal the answer decides", () =>
-  inTempDirectory(async (parent) => {
-    const data = join(parent, "n");
-    writeTenPuts(data);
-    const command = quoteLine([...proaCommand, "node", "recover", "--data", data, "--servers", servers]);
-    const answer = (stdin: string): Promise<Finished> =>
-      run(terminalProgram, ["-qec", command, "/dev/null"], { env: cleanEnvironment, stdin });
-    for (const no of ["yesterday\n"]) {
-      const { status, stdout } = await answer(no);
-      expect([no, status, stdout]).toEqual([no, 2, expect.stringContaining("the answer was not yes")]);
-      expect(readdirSync(parent)).toEqual(["n"]);
-    }
-    const { status, stdout } = await answer("y\n");
-    expect([status, stdout]).toEqual([0, expect.stringContaining(`the old directory is ${data}.old`)]);
-  }),
+test.skipIf(process.platform !== "linux" || !existsSync(terminalProgram))(
+  "recover prompts for confirmation on a terminal",
+  () =>
+    inTempDirectory(async (parent) => {
+      const data = join(parent, "n");
+      writeTenPuts(data);
+      const command = quoteLine([...proaCommand, "node", "recover", "--data", data, "--servers", servers]);
+      const answer = (stdin: string): Promise<Finished> =>
+        run(terminalProgram, ["-qec", command, "/dev/null"], { env: cleanEnvironment, stdin });
+      for (const no of ["yesterday\n"]) {
+        const { status, stdout } = await answer(no);
+        expect([no, status, stdout]).toEqual([no, 2, expect.stringContaining("the answer was not yes")]);
+        expect(readdirSync(parent)).toEqual(["n"]);
+      }
+      const { status, stdout } = await answer("y\n");
+      expect([status, stdout]).toEqual([0, expect.stringContaining(`the old directory is ${data}.old`)]);
+    }),
 );

@@ -1,4 +1,4 @@
-/** `proa snapshot` with nodes that break off, stall or send damaged bytes, and with files that cannot be written. */
+/** `proa snapshot` with nodes that disconnect, stall or send corrupt bytes, and with files that cannot be written. */
 import { expect, test } from "bun:test";
 import { existsSync, mkdirSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { createServer } from "node:http";
@@ -53,7 +53,7 @@ async function withNode(
   }
 }
 
-test("a file is written as a whole, and replaces what was there, also through a link", () =>
+test("save atomically replaces an existing file, also through a symlink", () =>
   inTempDirectory((directory) =>
     withNode(savedBytes(), "end", async (endpoint) => {
       const [file, link] = [join(directory, "file"), join(directory, "link")];
@@ -88,12 +88,12 @@ const damaged = whole.slice();
 damaged[3000] = 1;
 
 for (const [name, bytes, end, says, flags] of [
-  ["one that is cut off", whole.subarray(0, 3000), "cut", "connection", []],
-  ["one that ends early", whole.subarray(0, 3000), "end", "does not match its digest", []],
-  ["a damaged one", damaged, "end", "does not match its digest", []],
-  ["a late one", whole.subarray(0, 3000), "hang", "it sent nothing for 2000 ms", ["--timeout", "2s"]],
+  ["a dropped connection", whole.subarray(0, 3000), "cut", "connection", []],
+  ["a truncated stream", whole.subarray(0, 3000), "end", "does not match its digest", []],
+  ["a corrupt stream", damaged, "end", "does not match its digest", []],
+  ["a stalled stream", whole.subarray(0, 3000), "hang", "it sent nothing for 2000 ms", ["--timeout", "2s"]],
 ] as const) {
-  test(`a snapshot replaces no file unless it is whole: ${name}`, () =>
+  test(`an incomplete snapshot does not replace an existing file: ${name}`, () =>
     inTempDirectory(async (directory) => {
       const file = join(directory, "file");
       writeFileSync(file, "before");
@@ -108,7 +108,7 @@ for (const [name, bytes, end, says, flags] of [
     }));
 }
 
-test("a snapshot that ends early on stdout is exit 3", () =>
+test("a truncated snapshot on stdout exits with 3", () =>
   withNode(whole.subarray(0, 3000), "end", async (endpoint) => {
     expect((await proa(["snapshot", "save", "-", "-e", endpoint])).status).toBe(3);
   }));
@@ -133,7 +133,7 @@ for (const [verb, calls] of Object.entries<
     [["missing", "--id", "1", "--servers", "1,a:1;2,b:1", "--members", "1", "--data", "x"], 2, "2 is in neither"],
   ],
 })) {
-  test(`snapshot ${verb} refuses a file that it cannot use`, () =>
+  test(`snapshot ${verb} rejects an unusable file`, () =>
     inTempDirectory(async (directory) => {
       mkdirSync(join(directory, "folder"));
       for (const [[file = "", ...flags], status, says] of calls) {
@@ -144,7 +144,7 @@ for (const [verb, calls] of Object.entries<
     }));
 }
 
-test("pipes and devices are written to, and stay what they are", () =>
+test("save writes to pipes and devices without replacing them", () =>
   inTempDirectory((directory) =>
     withNode(savedBytes(), "end", async (endpoint) => {
       const shell = (script: string): Promise<Finished> =>
@@ -164,7 +164,7 @@ test("pipes and devices are written to, and stay what they are", () =>
     }),
   ));
 
-test("a device or a pipe without a reader stays what it is", () =>
+test("save does not replace a device, or a pipe that has no reader", () =>
   inTempDirectory((directory) =>
     withNode(savedBytes(), "end", async (endpoint) => {
       const shell = (script: string): Promise<Finished> =>

@@ -9,7 +9,7 @@ import { writeTenPuts } from "./ten_puts.ts";
 
 const runtime = { openSqlite };
 
-test("a survivor has its whole log, and says up to where it is certain", () =>
+test("a surviving node yields its whole log and the last index known to be committed", () =>
   inTempDirectory((directory) => {
     writeTenPuts(directory);
     const { store, last, certain, leftOut, identity } = readSurvivor(runtime, directory);
@@ -23,7 +23,7 @@ test("a survivor has its whole log, and says up to where it is certain", () =>
     expect(readSurvivor(runtime, directory).identity).toEqual(identity);
   }));
 
-test("what is damaged is named, and everything before it is kept", () =>
+test("corrupt entries are reported, and all earlier entries are kept", () =>
   inTempDirectory((directory) => {
     writeTenPuts(directory);
     runSql(directory, "UPDATE entries SET payload = zeroblob(3) WHERE idx = 6");

@@ -1,4 +1,4 @@
-/** What people read: tables, escaped bytes, help pages, errors. */
+/** Human-readable output: tables, escaped bytes, help pages and errors. */
 import { describe, expect, test } from "bun:test";
 import { commands } from "../../cli/commands/index.ts";
 import { promptHelp } from "../../cli/commands/demo/prompt_help.ts";
@@ -14,7 +14,7 @@ import { jsonError } from "./proa.ts";
 
 const utf8 = new TextEncoder();
 
-test("a table aligns its columns and ends its lines with text", () => {
+test("a table aligns its columns and has no trailing whitespace", () => {
   const columns = [{ title: "ID" }, { title: "COUNT", align: "right" }, { title: "STATE" }] as const;
   expect(
     table(columns, [
@@ -26,18 +26,18 @@ test("a table aligns its columns and ends its lines with text", () => {
   expect(displayWidth("\u001b[1m–\u001b[0m")).toBe(1);
 });
 
-describe("bytes on a line", () => {
+describe("byte escaping", () => {
   for (const [name, bytes, line] of [
-    ["text as it is", utf8.encode("grüße/日本 x"), "grüße/日本 x"],
-    ["control characters", utf8.encode("a\n\t\u001b[31m\0"), "a\\x0a\\x09\\x1b[31m\\x00"],
+    ["leaves plain text unchanged", utf8.encode("grüße/日本 x"), "grüße/日本 x"],
+    ["escapes control characters", utf8.encode("a\n\t\u001b[31m\0"), "a\\x0a\\x09\\x1b[31m\\x00"],
     [
-      "what reorders or hides text",
+      "escapes bidirectional and invisible characters",
       utf8.encode("a\u202eb\u200b\u2028"),
       "a\\xe2\\x80\\xaeb\\xe2\\x80\\x8b\\xe2\\x80\\xa8",
     ],
-    ["a backslash", utf8.encode("\\x00"), "\\\\x00"],
-    ["bytes that are no text", Uint8Array.of(0x61, 0xff, 0x5c, 0x0a), "a\\xff\\\\\\x0a"],
-    ["nothing", new Uint8Array(), ""],
+    ["escapes a backslash", utf8.encode("\\x00"), "\\\\x00"],
+    ["escapes invalid UTF-8", Uint8Array.of(0x61, 0xff, 0x5c, 0x0a), "a\\xff\\\\\\x0a"],
+    ["handles empty input", new Uint8Array(), ""],
   ] as const) {
     test(name, () => {
       expect(escapeBytes(bytes)).toBe(line);
@@ -46,25 +46,25 @@ describe("bytes on a line", () => {
   }
 });
 
-test("what is no escape is not guessed", () => {
+test("an invalid escape sequence is rejected", () => {
   expect(unescapeText(String.raw`a\tb\n\r`)).toEqual(utf8.encode("a\tb\n\r"));
   for (const text of ["\\", String.raw`\q`, String.raw`\x1`, String.raw`\xgg`]) expect(unescapeText(text)).toBeNull();
 });
 
 describe("help", () => {
-  test("lists what there is", () => {
+  test("lists the available commands", () => {
     const page = helpPage([], commands) ?? "";
     for (const word of new Set(commands.map(({ path }) => path[0])))
       expect(page).toMatch(new RegExp(`\\n  ${word ?? ""} +[A-Z]`));
     for (const option of ["--endpoints", "--help"]) expect(page).toContain(`${option} `);
   });
 
-  test("lists the verbs of a group", () => {
+  test("lists the subcommands of a group", () => {
     const page = helpPage(["kv"], commands) ?? "";
     for (const verb of ["put", "get", "del", "ls"]) expect(page).toContain(`\n  ${verb} `);
   });
 
-  test("shows a verb with arguments, options and examples", () => {
+  test("shows a subcommand with arguments, options and examples", () => {
     const page = helpPage(["kv", "put"], commands) ?? "";
     for (const part of [
       "proa kv put <key> <value> [options]",
@@ -87,7 +87,7 @@ describe("help", () => {
     }
   });
 
-  test("fits a narrow terminal, and its commands stay whole", () => {
+  test("wraps to a narrow terminal without breaking example commands", () => {
     for (const path of [[], ["kv"], ...commands.map((command) => command.path)]) {
       const long = (helpPage(path, commands, 40) ?? "").split("\n").filter((line) => line.length > 40);
       expect([path, long]).toEqual([path, []]);
@@ -97,13 +97,13 @@ describe("help", () => {
     expect(splitWords(line.replaceAll("\\\n", ""))).toEqual(splitWords(example?.command ?? ""));
   });
 
-  test("does not exist for what does not exist", () => {
+  test("has no page for an unknown command", () => {
     expect(helpPage(["kv", "gte"], commands)).toBe(null);
     expect(helpPage(["kv", "get", "x"], commands)).toBe(null);
   });
 });
 
-test("the help of a demo's prompt fits the terminal", () => {
+test("the help of the demo prompt fits the terminal", () => {
   for (const columns of [30, 60, 80, 100]) {
     const lines = promptHelp(columns).split("\n");
     expect([columns, lines.filter((line) => line.length > columns)]).toEqual([columns, []]);
@@ -117,7 +117,7 @@ describe("an error", () => {
     tried: ["h:1: no leader", "h:2: refused"],
   });
 
-  test("is a line with what was tried, and a hint", () => {
+  test("is printed as one line with the attempts and a hint", () => {
     expect(errorReport(error, false)).toEqual({
       text: "proa: error: Cannot put a: no leader (h:1: no leader; h:2: refused)\nhint: wait:; proa wait leader\n",
       exit: 3,
@@ -125,7 +125,7 @@ describe("an error", () => {
     expect(errorReport(new ProaError("USAGE", "Cannot"), false)).toEqual({ text: "proa: error: Cannot\n", exit: 2 });
   });
 
-  test("is one object in JSON", () => {
+  test("is printed as a single object in JSON mode", () => {
     const { text, exit } = errorReport(error, true);
     expect(exit).toBe(3);
     expect(text.endsWith("\n")).toBe(true);
@@ -141,7 +141,7 @@ describe("an error", () => {
     });
   });
 
-  test("of this machine is exit 9 with a way out, and no bug", () => {
+  test("from the operating system exits with 9 and a hint, and is not reported as a bug", () => {
     const thrown = Object.assign(new Error("EACCES: mkdir"), { code: "EACCES", path: "/x", syscall: "mkdir" });
     expect(errorReport(thrown, false)).toEqual({
       text: "proa: error: Cannot use /x: permission denied\nhint: give this user write permission, or use another path\n",
@@ -154,7 +154,7 @@ describe("an error", () => {
     });
   });
 
-  test("that is not expected is a bug, printed with its stack", () => {
+  test("that is unexpected is reported as a bug, with its stack trace", () => {
     const { text, exit } = errorReport(new RangeError("odd"), false);
     expect(exit).toBe(1);
     expect(text).toContain("proa: error: Cannot continue: odd\nhint: this is a bug");
@@ -163,7 +163,7 @@ describe("an error", () => {
   });
 });
 
-test("an argument that is not UTF-8 is refused, because the runtime has already lost its bytes", () => {
+test("a non-UTF-8 argument is rejected, because the runtime has already lost its bytes", () => {
   for (const typed of [
     () => typedValue("\uFFFD"),
     () => typedKey({ text: "a\uFFFD", encoding: "text", verb: "put" }),

@@ -1,4 +1,4 @@
-/** That `--timeout` ends what would go on or wait forever, and says so. */
+/** `--timeout` stops commands that would run or wait forever, and reports the timeout. */
 import { expect, test } from "bun:test";
 import { cleanEnvironment, jsonError, proaCommand } from "./proa.ts";
 import { desertedEndpoint } from "../client/foreign_server.ts";
@@ -20,7 +20,7 @@ async function ended(args: readonly string[]): Promise<Finished> {
 }
 
 for (const line of ["cluster status --watch", "kv put a -", "kv txn"]) {
-  test(`${line} ends with 124 when its time is over`, async () => {
+  test(`${line} exits with 124 on timeout`, async () => {
     const args = [...line.split(" "), "--timeout", "100ms", "-e", await desertedEndpoint()];
     const { status, stderr } = await ended(args);
     expect([status, stderr.split("\n")[0]]).toEqual([124, "proa: error: Timed out after 100ms (--timeout)"]);
@@ -29,7 +29,7 @@ for (const line of ["cluster status --watch", "kv put a -", "kv txn"]) {
   });
 }
 
-test("a reader that pauses holds up no command beyond its time", () =>
+test("a stalled stdout reader does not block a command beyond its timeout", () =>
   withCluster(1, async (cluster) => {
     await cluster.leader();
     const { url, service } = cluster.one;

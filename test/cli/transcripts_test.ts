@@ -1,4 +1,4 @@
-/** That every verb and every route is walked end to end: in a transcript of test/e2e, or in a test that is named here. */
+/** Every subcommand and every route is covered end to end, by a transcript in test/e2e or by a test that is listed here. */
 import { expect, test } from "bun:test";
 import { readFileSync } from "node:fs";
 import { dirname, join } from "node:path";
@@ -51,7 +51,7 @@ const elsewhere: Readonly<Record<string, readonly [file: string, words: string]>
   sim: ["../sim/command_test.ts", '"sim"'],
 };
 
-test("every verb is walked in test/e2e/verbs.txt, or tested elsewhere on the executable", () => {
+test("every subcommand is covered by test/e2e/verbs.txt or by another end-to-end test", () => {
   const walked = commandsIn("verbs.txt");
   const missing = commands
     .map(({ path }) => path.join(" "))
@@ -61,12 +61,12 @@ test("every verb is walked in test/e2e/verbs.txt, or tested elsewhere on the exe
   ).toEqual([]);
 });
 
-test("what is said to be tested elsewhere is", () => {
+test("every subcommand listed as tested elsewhere appears in that test file", () => {
   for (const [verb, [file, words]] of Object.entries(elsewhere))
     expect([verb, readFileSync(join(folder, file), "utf8").includes(words)]).toEqual([verb, true]);
 });
 
-test("every method of every route is walked in test/e2e/routes.txt", () => {
+test("every method of every route is covered by test/e2e/routes.txt", () => {
   const lines = commandsIn("routes.txt").split(/\n|; | \| /);
   const served = routes.flatMap(({ path, methods }) => Object.keys(methods).map((method) => ({ path, method })));
   const missing = served.filter(({ path, method }) => !lines.some((line) => asks(line, method, path)));

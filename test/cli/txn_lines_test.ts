@@ -1,4 +1,4 @@
-/** The line form of transactions on the command line. */
+/** The line syntax for transactions on the command line. */
 import { expect, test } from "bun:test";
 import { txnOfLines } from "../../cli/commands/kv/txn.ts";
 
@@ -11,7 +11,7 @@ function refusal(text: string): string {
   }
 }
 
-test("lines become comparisons and operations", () => {
+test("lines are parsed into comparisons and operations", () => {
   const lines = [
     "# moves a to b",
     "",
@@ -58,12 +58,12 @@ test("lines become comparisons and operations", () => {
   });
 });
 
-test("words of the line form are taken in capitals, and == for =", () => {
+test("keywords are case-insensitive, and == is accepted for =", () => {
   const expected = { compare: [{ key: "A", target: "value", is: "=", value: "“x”" }], then: [{ op: "get", key: "A" }] };
   expect(txnOfLines('IF value A == "“x”"\nThen get A')).toEqual({ ...expected, else: [] });
 });
 
-test("a line that says nothing is named", () => {
+test("an invalid line is reported with the reason", () => {
   expect(refusal("then put a 1\nput a 1")).toContain('line 2: it begins with "put"');
   expect(refusal("if version a = x")).toContain("line 1: version must be compared with an integer");
   expect(refusal("then put-lease x a b")).toContain("expected put-lease ID KEY VALUE, with a numeric id");
@@ -78,7 +78,7 @@ test("a line that says nothing is named", () => {
   expect(refusal('mod("a") > "0"')).toContain("write if mod_revision a > 0");
 });
 
-test("quotes, tabs, blanks and line ends mean the same however they are typed", () => {
+test("equivalent quoting, whitespace and line endings parse identically", () => {
   const meant = {
     compare: [{ key: "lock", exists: false }],
     then: [{ op: "put", key: "two words", value: "y" }],
@@ -98,7 +98,7 @@ test("quotes, tabs, blanks and line ends mean the same however they are typed", 
   }
 });
 
-test("a quoted value is what stands in its quotes", () => {
+test("a quoted value is the text between its quotes", () => {
   const valueOf = (line: string): unknown =>
     (txnOfLines(line)["then"] as readonly Record<string, unknown>[])[0]?.["value"];
   expect(valueOf('then put a "  x \\"y\\" \\x41 "')).toBe('  x "y" A ');

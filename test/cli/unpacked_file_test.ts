@@ -1,4 +1,4 @@
-/** Compressed files for readers that need plain ones. */
+/** Decompression for readers that need a plain file. */
 import { expect, test } from "bun:test";
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -8,7 +8,7 @@ import { inTempDirectory } from "../helpers/temp_directory.ts";
 
 const content = Buffer.from("a snapshot, ".repeat(10_000));
 
-test("a reader gets the same bytes of a plain and of a compressed file, and no copy stays", () =>
+test("plain and compressed files yield the same bytes, and the temporary copy is removed", () =>
   inTempDirectory(async (directory) => {
     const file = join(directory, "file");
     for (const bytes of [content, gzipSync(content), zstdCompressSync(content)]) {
@@ -19,7 +19,7 @@ test("a reader gets the same bytes of a plain and of a compressed file, and no c
     }
   }));
 
-test("what is damaged, or compressed in another way, is refused", () =>
+test("corrupt files and unsupported compression formats are rejected", () =>
   inTempDirectory(async (directory) => {
     const file = join(directory, "file");
     const refusal = (bytes: Uint8Array): Promise<unknown> => {

@@ -1,8 +1,8 @@
-/** Values as they are typed, and what is refused. */
+/** Parsing and validation of option values. */
 import { describe, expect, test } from "bun:test";
 import { byteSize, choice, duration, endpoint, integer, list, switchText, text } from "../../cli/parser/values.ts";
 
-describe("a duration", () => {
+describe("duration parsing", () => {
   for (const [typed, millis] of [
     ["1ms", 1],
     ["150ms", 150],
@@ -11,19 +11,19 @@ describe("a duration", () => {
     ["5m", 300_000],
     ["24h", 86_400_000],
   ] as const) {
-    test(`${typed} is ${millis} ms`, () => {
+    test(`parses ${typed} as ${millis} ms`, () => {
       expect(duration(typed)).toBe(millis);
     });
   }
 
   for (const typed of ["", "5", "5x", "-1s", "0s", "0.5ms", "1 s", "s", "25h", "1e3s", ".5s", "１s"]) {
-    test(`"${typed}" is none`, () => {
+    test(`rejects "${typed}"`, () => {
       expect(() => duration(typed)).toThrow("expected a duration");
     });
   }
 });
 
-test("an integer has a range", () => {
+test("an integer must be within its range", () => {
   const parse = integer(1, 9);
   expect([parse("1"), parse("9"), parse("07")]).toEqual([1, 9, 7]);
   for (const typed of ["0", "10", "-1", "1.0", "1e0", "", "x", " 1"])
@@ -33,19 +33,19 @@ test("an integer has a range", () => {
   expect(() => integer(1)("9007199254740993")).toThrow("expected an integer of at least 1");
 });
 
-test("a choice is one of its words", () => {
+test("a choice must be one of the allowed values", () => {
   expect(choice("json", "table")("json")).toBe("json");
   expect(choice("json", "table")("JSON")).toBe("json");
   expect(() => choice("json", "table")("xml")).toThrow("expected one of json, table");
 });
 
-test("a list has no empty elements", () => {
+test("a list contains no empty elements", () => {
   expect(list(",", text)("a, b,c")).toEqual(["a", "b", "c"]);
   for (const typed of ["", "a,", ",a", "a,,b"]) expect(() => list(",", text)(typed)).toThrow('separated by ","');
   expect(() => list(",", integer(1))("1,x")).toThrow("expected an integer");
 });
 
-test("a switch in the environment is on or off", () => {
+test("a boolean environment variable accepts 1, 0, true, false, yes and no", () => {
   expect(["1", "true", "YES", "0", "false", "no", ""].map(switchText)).toEqual([
     true,
     true,
@@ -58,7 +58,7 @@ test("a switch in the environment is on or off", () => {
   expect(() => switchText("on")).toThrow("expected 1 or 0");
 });
 
-test("an endpoint is a host and a port", () => {
+test("an endpoint consists of a host and a port", () => {
   for (const typed of ["127.0.0.1:5001", "localhost:1", "node-1.example_net:65535", "[::1]:5001"])
     expect(endpoint(typed)).toBe(typed);
   for (const typed of [

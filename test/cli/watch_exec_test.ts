@@ -1,4 +1,4 @@
-/** `proa kv watch --exec`: what a command is given, how often it is tried, and how it ends with its watcher. */
+/** `proa kv watch --exec`: the command's input, retries, and termination with the watcher. */
 import { expect, test } from "bun:test";
 import { spawn } from "node:child_process";
 import { existsSync, mkdirSync, readdirSync, readFileSync } from "node:fs";
@@ -45,7 +45,7 @@ function argsOf(exec: string, args: readonly string[]): string[] {
   return [...before, "kv", "watch", "-q", "--from", "2", "--exec", exec, ...args];
 }
 
-test("a command gets all of its own event, whatever it holds", () =>
+test("the command receives its complete event, for any key and value", () =>
   withNode(async ({ client, directory, watch }) => {
     const values = ["", "7".repeat(40_000), "7".repeat(131_000), "ä".repeat(70_000), "a\0b", Uint8Array.of(0xff, 10)];
     for (const [at, value] of values.entries()) await client.put(`k${at}`, value);
@@ -89,7 +89,7 @@ test("a command gets all of its own event, whatever it holds", () =>
     expect(readdirSync(join(directory, "tmp"))).toEqual([]);
   }));
 
-test("a command that fails is tried again before any later event, and in the end stops the watch", () =>
+test("a failing command is retried before later events, and stops the watch after the last retry", () =>
   withNode(async ({ client, watch }) => {
     for (const value of ["1", "2", "3"]) await client.put("a", value);
     const script = 'echo "$PROA_VALUE" | tee -a tries; [ "$PROA_VALUE" != 2 ] || [ "$(grep -c 2 tries)" = 3 ]';
@@ -102,7 +102,7 @@ test("a command that fails is tried again before any later event, and in the end
     ]);
   }));
 
-test("a command ends with its watcher, or is waited for", () =>
+test("the command is terminated with the watcher, which waits for a graceful exit", () =>
   withNode(async ({ client, directory, env, watch }) => {
     await client.put("a", "1");
     /** `traps` are set before the signal can come. */

@@ -1,4 +1,4 @@
-/** `proa kv watch` as a process before a real node: what it prints, runs and remembers. */
+/** `proa kv watch` as a process against a real node: output, commands and cursors. */
 import { describe, expect, test } from "bun:test";
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -30,7 +30,7 @@ function withNode(use: (watch: Watch, client: Client, directory: string) => Prom
 }
 
 describe("proa kv watch", () => {
-  test("prints lines or JSON, and ends after --count events", () =>
+  test("prints lines or JSON, and exits after --count events", () =>
     withNode(async (watch) => {
       expect(await watch("--from", "2", "--count", "4", "--prev")).toEqual({
         status: 0,
@@ -52,7 +52,7 @@ describe("proa kv watch", () => {
       expect((await watch("a", "--prefix", "b")).status).toBe(2);
     }));
 
-  test("--initial begins with what is there, and a cursor does so only once", () =>
+  test("--initial first emits the existing keys, and only once when a cursor is used", () =>
     withNode(async (watch, client, directory) => {
       await client.put("a", "3");
       const cursor = join(directory, "cursor");
@@ -73,7 +73,7 @@ describe("proa kv watch", () => {
       expect((await watch("--initial", "--from", "2")).status).toBe(2);
     }));
 
-  test("a cursor goes on where the run before ended", () =>
+  test("a cursor resumes where the previous run ended", () =>
     withNode(async (watch, client, directory) => {
       const cursor = join(directory, "cursor");
       const next = (count: string): Promise<Finished> =>
@@ -91,7 +91,7 @@ describe("proa kv watch", () => {
       ]);
     }));
 
-  test("a command is run for each event, and once it fails the cursor stays before it", () =>
+  test("runs a command for each event, and the cursor does not advance past a failed event", () =>
     withNode(async (watch, _client, directory) => {
       const cursor = join(directory, "cursor");
       const script = 'cat; echo "$PROA_EVENT $PROA_REVISION $PROA_KEY ${PROA_VALUE-none}"; test "$PROA_REVISION" != 5';

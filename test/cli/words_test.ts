@@ -1,4 +1,4 @@
-/** Lines that are typed at a prompt, as words. */
+/** Splitting a prompt line into words. */
 import { expect, test } from "bun:test";
 import { splitWords } from "../../cli/commands/shell/prompt.ts";
 import { quoteLine } from "../../src/lib/shell_quote.ts";
@@ -19,17 +19,17 @@ const lines: readonly (readonly [line: string, words: readonly string[]])[] = [
 ];
 
 for (const [line, words] of lines) {
-  test(`words of ${JSON.stringify(line)}`, () => {
+  test(`splits ${JSON.stringify(line)} into words`, () => {
     expect(splitWords(line)).toEqual(words);
   });
 }
 
-test("a quote must be closed", () => {
+test("an unclosed quote is rejected", () => {
   expect(() => splitWords("put 'a")).toThrow("a ' is not closed");
   expect(() => splitWords('put "a\\"')).toThrow('a " is not closed');
 });
 
-test("a line that is printed is taken apart by a shell as it was put together", async () => {
+test("a shell splits a quoted line back into the original words", async () => {
   const words = [
     "kv",
     "put",

@@ -1,4 +1,4 @@
-/** The client library before real nodes: what it returns, what shares a frame, and how it follows the leader. */
+/** The client library against real nodes: results, batching and leader discovery. */
 import { expect, test } from "bun:test";
 import { assert } from "../../src/lib/assert.ts";
 import { connect, NotAppliedError, UnknownOutcomeError } from "../../src/mod.ts";
@@ -74,7 +74,7 @@ function spyOn({ node }: ClusterNode): { readonly writes: number[]; readonly rea
   return seen;
 }
 
-test("values, conditions and ranges come back as they are", () =>
+test("values, conditions and ranges round-trip unchanged", () =>
   withCluster(1, (cluster) =>
     withClient(cluster, async (client) => {
       expect(await client.get("a")).toBeNull();
@@ -114,7 +114,7 @@ test("values, conditions and ranges come back as they are", () =>
     }),
   ));
 
-test("the versions of a key come in pages, and a lease is enough to read", () =>
+test("key history is paginated and supports lease reads", () =>
   withCluster(1, (cluster) =>
     withClient(cluster, async (client) => {
       await client.put("a", "1");
@@ -133,7 +133,7 @@ test("the versions of a key come in pages, and a lease is enough to read", () =>
     }),
   ));
 
-test("a transaction does one of its branches in one revision", () =>
+test("a transaction applies one of its branches in a single revision", () =>
   withCluster(1, (cluster) =>
     withClient(cluster, async (client) => {
       await client.put("a", "1");
@@ -172,7 +172,7 @@ test("a transaction does one of its branches in one revision", () =>
     }),
   ));
 
-test("the calls of one tick travel in one frame, and what one of them gets wrong is its own affair", () =>
+test("calls in the same tick share one frame, and an invalid call fails alone", () =>
   withCluster(
     1,
     (cluster) =>
@@ -200,7 +200,7 @@ test("the calls of one tick travel in one frame, and what one of them gets wrong
   ));
 
 test(
-  "reads whose answers are too much together are answered in portions",
+  "reads whose combined responses are too large are served in several parts",
   () =>
     withCluster(1, (cluster) =>
       withClient(cluster, async (client) => {
@@ -212,7 +212,7 @@ test(
   60_000,
 );
 
-test("what no node would take is refused before it travels", async () => {
+test("an invalid request is rejected before it is sent", async () => {
   using client = connect({ endpoints: ["127.0.0.1:1"] });
   for (const [call, code, message] of [
     [client.put("", "v"), "INVALID_REQUEST", "Cannot put: the key is empty"],
@@ -231,7 +231,7 @@ test("what no node would take is refused before it travels", async () => {
   connect({ endpoints: ["http://LOCALHOST:5001/"] }).close();
 });
 
-test("one endpoint is enough to find the leader, and its death to find the next one", () =>
+test("the client finds the leader from one endpoint, and the next leader after a crash", () =>
   withCluster(3, async (cluster) => {
     const leader = await cluster.leader();
     const follower = await cluster.follower();
@@ -254,7 +254,7 @@ test("one endpoint is enough to find the leader, and its death to find the next 
     );
   }));
 
-test("after a transfer the client moves to the new leader by itself", () =>
+test("the client follows the new leader after a leadership transfer", () =>
   withCluster(3, (cluster) =>
     withClient(cluster, async (client) => {
       const old = await cluster.leader();
@@ -272,7 +272,7 @@ test("after a transfer the client moves to the new leader by itself", () =>
     }),
   ));
 
-test("without a node, a leader or a majority a write is not applied, and the error lists the tries", async () => {
+test("without a reachable node, leader or quorum, a write is not applied and the error lists the attempts", async () => {
   const endpoint = `127.0.0.1:${await freePort()}`;
   using nobody = connect({ endpoints: [endpoint], timeoutMs: 200 });
   const unreachable = await notApplied(nobody.put("a", "1"));
@@ -312,7 +312,7 @@ async function withStub(
   }
 }
 
-test("a write without an id whose answer is lost is unknown, and never sent again", () =>
+test("a write without an id whose response is lost has an unknown outcome and is never retried", () =>
   withStub(
     (socket) => {
       socket.close(1011, "gone");
@@ -334,7 +334,7 @@ function answerNothing(socket: ServerWebSocket, { requestId }: RpcRequest): void
   socket.send(writer.take());
 }
 
-test("a read whose answer is lost is asked again", () => {
+test("a read whose response is lost is retried", () => {
   let asked = 0;
   return withStub(
     (socket, request) => {
@@ -348,7 +348,7 @@ test("a read whose answer is lost is asked again", () => {
   );
 });
 
-test("a read gets more time whenever it is asked again, so that a long answer over a slow link arrives", () => {
+test("each retry of a read gets a longer timeout, so a large response arrives over a slow link", () => {
   const neededMs = 3000;
   return withStub(
     (socket, request) => {
@@ -361,7 +361,7 @@ test("a read gets more time whenever it is asked again, so that a long answer ov
   );
 }, 30_000);
 
-test("a signal ends a call: with its reason before it is sent, as unknown afterwards", () =>
+test("aborting a call rejects with the abort reason before sending, and with an unknown outcome after", () =>
   withStub(
     () => undefined,
     async (client, server) => {
@@ -382,13 +382,13 @@ test("a signal ends a call: with its reason before it is sent, as unknown afterw
     },
   ));
 
-test("a node that is slow to report its status gets more time with each survey", () =>
+test("the status timeout grows with each attempt, so a slow node is still found", () =>
   withStub(answerPut, async (client, server) => {
     server.statusMs = 1000;
     expect((await client.put("a", "1")).revision).toBe(2);
   }));
 
-test("a closed client has ended all calls", () =>
+test("closing the client fails all pending and later calls", () =>
   withStub(answerPut, async (client, server) => {
     expect((await client.put("a", "1")).revision).toBe(2);
     server.requests.length = 0;
@@ -399,7 +399,7 @@ test("a closed client has ended all calls", () =>
     expect(server.requests.length).toBe(0);
   }));
 
-test("a damaged answer leaves a write unknown", () =>
+test("a corrupt response leaves the outcome of a write unknown", () =>
   withStub(
     (socket, { requestId }) => {
       const writer = new ByteWriter();

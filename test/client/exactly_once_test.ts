@@ -1,4 +1,4 @@
-/** Increments by compare-and-set through relays that cut answers, while leaders die: each takes effect as often as its caller is told. */
+/** Compare-and-set increments through relays that drop responses, while leaders crash: each acknowledged increment is applied once. */
 import { expect, test } from "bun:test";
 import { assert } from "../../src/lib/assert.ts";
 import { seededRandom } from "../../src/lib/random.ts";
@@ -31,7 +31,7 @@ async function withProxies(
 }
 
 test(
-  "increments take effect once, while answers are cut and two leaders of five die",
+  "increments are applied exactly once while responses are lost and two leaders of five nodes crash",
   () =>
     withCluster(5, (cluster) =>
       withProxies(cluster, async (proxies) => {

@@ -1,4 +1,4 @@
-/** How failures of requests are told apart: by the words of each runtime, and by what this runtime really throws. */
+/** Classification of request failures, from the error codes of each runtime and from real failures on the current runtime. */
 import { expect, test } from "bun:test";
 import { classifyFetchFailure } from "../../src/client/http/fetch_failure.ts";
 import { exchange } from "../../src/client/http/exchange.ts";
@@ -15,22 +15,32 @@ function nodeError(code: string, message: string): Error {
 }
 
 const cases: readonly (readonly [name: string, error: unknown, sent: "no" | "maybe", reason: string])[] = [
-  ["Bun: refused", bunError("ECONNREFUSED"), "no", "connection refused"],
+  ["Bun: connection refused", bunError("ECONNREFUSED"), "no", "connection refused"],
   ["Bun: no such host", bunError("ENOTFOUND"), "no", "host not found"],
-  ["Bun: reset", bunError("ECONNRESET"), "maybe", "connection lost"],
+  ["Bun: connection reset", bunError("ECONNRESET"), "maybe", "connection lost"],
   [
     "Bun: route lost, perhaps after sending",
     bunError("EHOSTUNREACH"),
     "maybe",
     "connection failed: EHOSTUNREACH: Unable to connect",
   ],
-  ["Deno: refused", nodeError("ECONNREFUSED", "connect ECONNREFUSED ::1:1"), "no", "connection refused"],
+  ["Deno: connection refused", nodeError("ECONNREFUSED", "connect ECONNREFUSED ::1:1"), "no", "connection refused"],
   ["Deno: no such host", nodeError("ENOTFOUND", "getaddrinfo ENOTFOUND h"), "no", "host not found"],
-  ["Deno: closed", nodeError("ECONNRESET", "socket hang up"), "maybe", "connection lost"],
-  ["Deno: cut within the answer", nodeError("ECONNRESET", "aborted"), "maybe", "connection lost"],
-  ["timeout", Object.assign(new Error("timed out"), { name: "TimeoutError" }), "maybe", "no response"],
-  ["abort", Object.assign(new Error("aborted"), { name: "AbortError" }), "maybe", "no response"],
-  ["something else", "odd", "maybe", "odd"],
+  ["Deno: connection closed", nodeError("ECONNRESET", "socket hang up"), "maybe", "connection lost"],
+  ["Deno: connection lost during the response", nodeError("ECONNRESET", "aborted"), "maybe", "connection lost"],
+  [
+    "a timeout counts as no response",
+    Object.assign(new Error("timed out"), { name: "TimeoutError" }),
+    "maybe",
+    "no response",
+  ],
+  [
+    "an abort counts as no response",
+    Object.assign(new Error("aborted"), { name: "AbortError" }),
+    "maybe",
+    "no response",
+  ],
+  ["an unrecognized error counts as possibly sent", "odd", "maybe", "odd"],
 ];
 
 for (const [name, error, sent, reason] of cases) {
@@ -45,12 +55,12 @@ const limits = { beginWithinMs: 30_000, endWithinMs: 30_000 };
 /** For what waits until they are over. */
 const shortLimits = { beginWithinMs: 300, endWithinMs: 600 };
 
-test("this runtime: connection refused", async () => {
+test("the current runtime reports a refused connection", async () => {
   const result = await exchange(await desertedEndpoint(), request, limits);
   expect(result).toEqual({ kind: "failed", sent: "no", reason: "connection refused" });
 });
 
-test("this runtime: the connection is cut", async () => {
+test("the current runtime reports a dropped connection", async () => {
   await withServers([foreignNode(() => "cut")], async (node) => {
     expect(await exchange(node.endpoint, request, limits)).toEqual({
       kind: "failed",
@@ -60,7 +70,7 @@ test("this runtime: the connection is cut", async () => {
   });
 });
 
-test("this runtime: no response", async () => {
+test("the current runtime reports a missing response", async () => {
   await withServers([silentServer()], async (server) => {
     expect(await exchange(server.endpoint, request, shortLimits)).toEqual({
       kind: "failed",
@@ -70,7 +80,7 @@ test("this runtime: no response", async () => {
   });
 });
 
-test("this runtime: the answer stops in the middle", async () => {
+test("the current runtime reports a truncated response", async () => {
   const half = foreignNode(() => ({ status: 200, headers: { "Content-Length": "100" }, body: "half" }));
   await withServers([half], async (server) => {
     const result = await exchange(server.endpoint, request, shortLimits);
@@ -78,13 +88,13 @@ test("this runtime: the answer stops in the middle", async () => {
   });
 });
 
-test("this runtime: an answer", async () => {
+test("the current runtime returns a complete response", async () => {
   await withServers([foreignNode(() => ok({}))], async (server) => {
     expect((await exchange(server.endpoint, request, limits)).kind).toBe("answered");
   });
 });
 
-test("this runtime: a port that browsers do not use", async () => {
+test("the current runtime can dial a port that browsers block", async () => {
   expect(await exchange("127.0.0.1:1", request, limits)).toEqual({
     kind: "failed",
     sent: "no",
@@ -92,7 +102,7 @@ test("this runtime: a port that browsers do not use", async () => {
   });
 });
 
-test("this runtime: a large answer, piece by piece, and one without a body", async () => {
+test("the current runtime streams a large response and handles a response without a body", async () => {
   const large = "x".repeat(3_000_000);
   const react = ({ method }: Received): Reaction => (method === "GET" ? ok(large) : { status: 204 });
   await withServers([foreignNode(react)], async (server) => {

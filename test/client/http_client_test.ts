@@ -1,4 +1,4 @@
-/** When the client repeats a request, when it never does, and what it says at the end. */
+/** When the client retries a request, and which error it finally reports. */
 import { describe, expect, test } from "bun:test";
 import { HttpClient } from "../../src/client/http/client.ts";
 import type { ClientRequest } from "../../src/client/http/client.ts";
@@ -31,7 +31,7 @@ function inTurn(...reactions: readonly Reaction[]): () => Reaction {
 }
 
 describe("a read", () => {
-  test("asks the next endpoint when the first refuses connections", async () => {
+  test("tries the next endpoint when the first refuses connections", async () => {
     const nobody = await desertedEndpoint();
     await withServers([foreignNode(() => ok({ x: 1 }))], async (node) => {
       const answer = await client([nobody, node.endpoint]).read(get);
@@ -47,7 +47,7 @@ describe("a read", () => {
     });
   });
 
-  test("is repeated when the connection is cut, when a node refuses, and when a node ran out of time", async () => {
+  test("is retried after a dropped connection, a rejection or a timeout on the node", async () => {
     const busy = refusal(503, { code: "OVERLOADED" });
     const late = refusal(504, { code: "OUTCOME_UNKNOWN", applied: "unknown" });
     await withServers([foreignNode(inTurn("cut", busy, late, ok({})))], async (node) => {
@@ -56,7 +56,7 @@ describe("a read", () => {
     });
   });
 
-  test("ends at once with what the server says about the key", async () => {
+  test("fails immediately with the server's error about the key", async () => {
     const missing = refusal(404, {
       code: "NOT_FOUND",
       exit: 5,
@@ -75,7 +75,7 @@ describe("a read", () => {
     });
   });
 
-  test("ends at the deadline with the refusal and the answer of every endpoint", async () => {
+  test("fails at the deadline with the rejection and the result of every endpoint", async () => {
     const nobody = await desertedEndpoint();
     const leaderless = refusal(503, { code: "NO_LEADER", message: "Cannot get: no leader" });
     await withServers([foreignNode(() => leaderless)], async (node) => {
@@ -87,7 +87,7 @@ describe("a read", () => {
     });
   });
 
-  test("keeps the reason of a refusal when the last attempts get no answer", async () => {
+  test("keeps the rejection reason when the last attempts get no response", async () => {
     const leaderless = refusal(503, { code: "NO_LEADER", message: "Cannot get: no leader" });
     await withServers([foreignNode(inTurn(leaderless, leaderless, "hang"))], async (node) => {
       const ms = await enoughTime(300, () => fetch(`http://${node.endpoint}/readyz`));
@@ -104,7 +104,7 @@ describe("a read", () => {
     expect(error.tried).toEqual([`${one}: connection refused`, `${two}: connection refused`]);
   });
 
-  test("does not believe a server that is no node", async () => {
+  test("ignores a server that is not a proa node", async () => {
     await withServers([strangerServer(), foreignNode(() => ok({}))], async (stranger, node) => {
       expect((await client([stranger.endpoint, node.endpoint]).read(get)).endpoint).toBe(node.endpoint);
       const error = await failure(client([stranger.endpoint], 200).read(get));
@@ -114,14 +114,14 @@ describe("a read", () => {
 });
 
 describe("a write", () => {
-  test("is given up at once where its space does not exist", async () => {
+  test("fails immediately if its space does not exist", async () => {
     await withServers([foreignNode(() => refusal(404, { code: "NO_SPACE" }))], async (node) => {
       expect((await failure(client([node.endpoint]).write(put))).code).toBe("NO_SPACE");
       expect(node.requests).toEqual(["GET /readyz"]);
     });
   });
 
-  test("that is refused again and again ends as refused, not as unknown: none is sent when no answer could come in time", async () => {
+  test("that is repeatedly rejected fails as not applied, since no retry is sent too close to the deadline", async () => {
     const slow = readyNode(() => refusal(503, { code: "MEMBERSHIP_BUSY" }));
     await withServers([slow], async (node) => {
       const ends = [1500, 1600, 1700, 1800].map((timeoutMs) => failure(client([node.endpoint], timeoutMs).write(put)));
@@ -130,7 +130,7 @@ describe("a write", () => {
     });
   });
 
-  test("is sent again when it was refused for something that passes, whatever the status, and not otherwise", async () => {
+  test("is retried only after a transient rejection, regardless of the HTTP status", async () => {
     const passes = refusal(409, { code: "MEMBERSHIP_REFUSED" }, { "Retry-After": "1" });
     await withServers([readyNode(inTurn(passes, passes, ok({})))], async (node) => {
       expect((await client([node.endpoint]).write(put)).status).toBe(200);
@@ -142,7 +142,7 @@ describe("a write", () => {
     });
   });
 
-  test("goes to a ready node, past those that are not ready, hang, or have stopped", async () => {
+  test("goes to a ready node, skipping nodes that are not ready, hung or stopped", async () => {
     const nobody = await desertedEndpoint();
     const unready = foreignNode(() => ({
       status: 503,
@@ -156,7 +156,7 @@ describe("a write", () => {
     });
   });
 
-  test("was not sent when no node is ready until the deadline", async () => {
+  test("is not sent if no node becomes ready before the deadline", async () => {
     const unready = foreignNode(() => ({
       status: 503,
       body: JSON.stringify({ ok: false, reasons: ["no leader is known"] }),
@@ -170,7 +170,7 @@ describe("a write", () => {
     });
   });
 
-  test("is sent again after a refusal that says it was not applied", async () => {
+  test("is retried after a rejection that reports it as not applied", async () => {
     const reactions = inTurn(refusal(503, { code: "TRANSFERRING" }), ok({}));
     await withServers([readyNode(reactions)], async (node) => {
       expect((await client([node.endpoint]).write(put)).status).toBe(200);
@@ -179,12 +179,12 @@ describe("a write", () => {
   });
 
   for (const [name, reaction] of [
-    ["the connection is cut", "cut"],
-    ["no answer comes", "hang"],
-    ["the server does not know either", refusal(504, { code: "OUTCOME_UNKNOWN", exit: 4, applied: "unknown" })],
+    ["the connection drops", "cut"],
+    ["no response arrives", "hang"],
+    ["the server reports an unknown outcome", refusal(504, { code: "OUTCOME_UNKNOWN", exit: 4, applied: "unknown" })],
     ["a refusal does not say that nothing was applied", refusal(503, { code: "STOPPING", applied: "unknown" })],
   ] as const) {
-    test(`is never sent again when ${name}`, async () => {
+    test(`is never retried when ${name}`, async () => {
       await withServers([readyNode(() => reaction), readyNode(() => ok({}))], async (first, second) => {
         const ms = await enoughTime(reaction === "hang" ? 700 : 10_000, () => fetch(`http://${first.endpoint}/readyz`));
         const error = await failure(client([first.endpoint, second.endpoint], ms).write(put));
@@ -195,7 +195,7 @@ describe("a write", () => {
     });
   }
 
-  test("is not repeated by the runtime on a connection that was kept alive", async () => {
+  test("is not retried by the runtime on a keep-alive connection", async () => {
     const react = ({ method }: Received): Reaction => (method === "PUT" ? "cut" : ok({}));
     await withServers([readyNode(react)], async (node) => {
       const sameClient = client([node.endpoint]);
@@ -206,7 +206,7 @@ describe("a write", () => {
     });
   });
 
-  test("tells the node how long it may take, within the deadline and the limit of the node", async () => {
+  test("sends the node a timeout within both the deadline and the node's limit", async () => {
     const seen: number[] = [];
     const react = ({ headers }: Received): Reaction => {
       seen.push(Number(headers["x-proa-timeout-ms"]));
@@ -231,7 +231,7 @@ function strangerServer(): ReturnType<typeof foreignNode> {
   return foreignNode(() => ({ status: 200, body: "hello", headers: { "X-Proa-Node": "" } }));
 }
 
-test("a removed node is not asked until the deadline, and names the remaining nodes", async () => {
+test("a removed node is not retried until the deadline, and its error lists the remaining nodes", async () => {
   const gone = (): Promise<ForeignServer> =>
     foreignNode(({ path }) =>
       path === "/readyz"

@@ -1,4 +1,4 @@
-/** JSON that others wrote: its encodings, its depth, and texts that have no bytes. */
+/** Parsing untrusted JSON: encodings, nesting depth and unpaired surrogates. */
 import { expect, test } from "bun:test";
 import { batchOperation } from "../../src/client/keys/batch_operations.ts";
 import { parseJson, readJson } from "../../src/lib/json.ts";
@@ -6,7 +6,7 @@ import { base64Decode, bytesOfJson } from "../../src/client/keys/key_text.ts";
 
 const utf8 = new TextEncoder();
 
-test("a value is the same in each encoding", () => {
+test("a value parses identically in each supported encoding", () => {
   const text = '{"key":"Köln"}';
   for (const bytes of [utf8.encode(text), utf8.encode(`\uFEFF${text}`), Buffer.from(`\uFEFF${text}`, "utf16le")]) {
     expect(parseJson(bytes)).toEqual({ key: "Köln" });
@@ -15,7 +15,7 @@ test("a value is the same in each encoding", () => {
   expect(readJson(utf8.encode("{"))).toMatchObject({ ok: false, cause: "syntax" });
 });
 
-test("nesting ends before the stack does, and brackets in strings do not count", () => {
+test("nesting is limited before the stack overflows, and brackets in strings do not count", () => {
   for (const depth of [1001, 20_000, 50_000, 1_000_000]) {
     expect(readJson(utf8.encode("[".repeat(depth) + "]".repeat(depth)))).toMatchObject({ ok: false, cause: "depth" });
   }
@@ -24,14 +24,14 @@ test("nesting ends before the stack does, and brackets in strings do not count",
   expect(parseJson(utf8.encode("[".repeat(1000) + "]".repeat(1000)))).toHaveLength(1);
 });
 
-test("half a surrogate pair is refused: encoded, two names would become one", () => {
+test("an unpaired surrogate is rejected, because distinct names would encode identically", () => {
   expect(bytesOfJson("key", { key: "caf\udce9" })).toBe(null);
   expect(() => batchOperation({ op: "get", key: "caf\udce9" })).toThrow("give its bytes as key_b64");
   expect(() => batchOperation({ op: "put", key: "a", value: "\ud800" })).toThrow("value has an unpaired surrogate");
   expect(bytesOfJson("key", { key: "😀" })).toEqual(utf8.encode("😀"));
 });
 
-test("base64 comes with and without padding, in lines, and in the alphabet of URLs", () => {
+test("base64 is accepted with or without padding, with line breaks and in the URL-safe alphabet", () => {
   const bytes = Uint8Array.of(0xfb, 0xff, 0xfe, 0x4b);
   for (const text of ["+//+Sw==", "+//+Sw", "-__-Sw", "+//+\nSw==\n"]) expect(base64Decode(text)).toEqual(bytes);
   for (const text of ["+//+S", "+//+Sw=", "a*b="]) expect(base64Decode(text)).toBe(null);

@@ -1,4 +1,4 @@
-/** Keeping a lease alive, on a clock that a test moves: when renewals are sent, and when the lease counts as lost. */
+/** Lease keep-alive on a virtual clock: when renewals are sent, and when the lease counts as lost. */
 import { expect, test } from "bun:test";
 import { KeepAlive } from "../../src/client/leases/keep_alive.ts";
 import { LeaseValidity } from "../../src/client/leases/validity.ts";
@@ -53,7 +53,7 @@ class World {
   }
 }
 
-test("a renewal is sent after a third of the time, and counts from when it was sent", async () => {
+test("a renewal is sent after a third of the TTL, measured from when the last one was sent", async () => {
   const world = new World();
   world.pass(4000);
   expect(world.take()).toEqual(["4000 renew within 4400"]);
@@ -66,7 +66,7 @@ test("a renewal is sent after a third of the time, and counts from when it was s
   expect(world.take()).toEqual(["8000 renew within 4400"]);
 });
 
-test("without an answer it is lost at seven tenths, and what is answered later changes nothing", async () => {
+test("without a response the lease is lost at 70% of the TTL, and a later response is ignored", async () => {
   const world = new World();
   world.pass(8399);
   expect(world.take()).toEqual(["4000 renew within 4400"]);
@@ -77,14 +77,14 @@ test("without an answer it is lost at seven tenths, and what is answered later c
   expect(world.take()).toEqual([]);
 });
 
-test("it is lost at once with its space", async () => {
+test("the lease is lost immediately when its space is removed", async () => {
   const world = new World();
   world.pass(4000);
   await world.answer(new ProaError("NO_SPACE", "Cannot find the space a"));
   expect(world.take()).toEqual(["4000 renew within 4400", "4000 lost: its space was removed"]);
 });
 
-test("what was refused is tried again until it is lost; a lease that is over is lost at once", async () => {
+test("a rejected renewal is retried until the lease is lost; an expired lease is lost immediately", async () => {
   const world = new World();
   world.pass(4000);
   await world.answer(new ProaError("NO_LEADER", "Cannot renew: nobody leads"));
@@ -96,7 +96,7 @@ test("what was refused is tried again until it is lost; a lease that is over is 
   expect(world.take()).toEqual([]);
 });
 
-test("an answer that waited until it was too late does not bring it back", async () => {
+test("a response that is processed too late does not revive the lease", async () => {
   const world = new World();
   world.pass(4000);
   world.take();
@@ -106,7 +106,7 @@ test("an answer that waited until it was too late does not bring it back", async
   expect(world.take()).toEqual(["24000 lost: no renewal of its lease was confirmed for 20000 ms"]);
 });
 
-test("one that was stopped says nothing any more", async () => {
+test("a stopped keep-alive emits no further events", async () => {
   const world = new World();
   world.pass(4000);
   world.take();

@@ -1,4 +1,4 @@
-/** What is asked of a node for each operation on keys, and what is made of its answers. */
+/** The request that each key operation sends, and how its response is parsed. */
 import { expect, test } from "bun:test";
 import { HttpClient } from "../../src/client/http/client.ts";
 import { deleteKey, deleteRange, getKey, listKeys, prefixRange, putKey } from "../../src/client/http/kv_requests.ts";
@@ -30,7 +30,7 @@ async function asked(
   return received;
 }
 
-test("get returns exactly the bytes, and the revisions", async () => {
+test("get returns the exact bytes and the revisions", async () => {
   const value = Uint8Array.of(0, 255, 10, 13);
   const requests = await asked(
     () => ({ status: 200, headers: keyHeaders, body: value }),
@@ -43,7 +43,7 @@ test("get returns exactly the bytes, and the revisions", async () => {
   expect(requests.map(({ path }) => path)).toEqual(["/v1/kv?key=%2E%2E&consistency=stale"]);
 });
 
-test("put sends exactly the bytes, and the condition as HTTP has it", async () => {
+test("put sends the exact bytes, and the condition as an HTTP precondition", async () => {
   const value = Uint8Array.of(0, 255, 10, 13);
   const key = Uint8Array.of(0xff, 0x2f);
   const requests = await asked(
@@ -66,7 +66,7 @@ test("put sends exactly the bytes, and the condition as HTTP has it", async () =
   ]);
 });
 
-test("delete names a key or a range", async () => {
+test("delete targets a key or a range", async () => {
   const requests = await asked(
     () => ok({ revision: 7, deleted: 1 }),
     async (client) => {
@@ -86,7 +86,7 @@ test("delete names a key or a range", async () => {
   expect(requests[0]?.headers["if-match"]).toBe('"3"');
 });
 
-test("a listing knows whether more follows", async () => {
+test("a listing reports whether more keys follow", async () => {
   const kvs = [{ key: "a", mod_revision: 2 }];
   const answers = [ok({ revision: 5, kvs, more: true, next: "a%00" }), ok({ revision: 6, kvs: [], more: false })];
   const requests = await asked(
@@ -108,7 +108,7 @@ test("a listing knows whether more follows", async () => {
   ]);
 });
 
-test("an answer that is not understood is an error that says the write happened", async () => {
+test("an unparsable response is an error that reports the write as applied", async () => {
   await asked(
     () => ok({ rev: 7 }),
     async (client) => {

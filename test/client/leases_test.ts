@@ -1,4 +1,4 @@
-/** Leases of the client library before real nodes: what hangs on them, and what renews them. */
+/** Leases in the client library against real nodes: attached keys and renewal. */
 import { expect, test } from "bun:test";
 import { assert } from "../../src/lib/assert.ts";
 import { connect, NotAppliedError, ProaError } from "../../src/mod.ts";
@@ -25,7 +25,7 @@ async function codeOf(promise: Promise<unknown>): Promise<string> {
   return error.code;
 }
 
-test("keys hang on a lease, and go with it", () =>
+test("keys attached to a lease are deleted with the lease", () =>
   withClient(3, async (client) => {
     const { id, ttlMs } = await client.lease.grant({ ttlMs: 60_000 });
     expect([id, ttlMs]).toEqual([1, 60_000]);
@@ -49,7 +49,7 @@ test("keys hang on a lease, and go with it", () =>
     expect(await client.lease.timeToLive(id)).toBe(null);
   }));
 
-test("a put with a time to live grants a lease of its own, if it takes effect", () =>
+test("a put with a TTL grants its own lease only if the put succeeds", () =>
   withClient(1, async (client) => {
     expect(await client.put("a", "1", { ttlMs: 60_000, ifAbsent: true })).toEqual({ ok: true, revision: 2, lease: 1 });
     expect(await client.put("a", "1", { ttlMs: 60_000, ifAbsent: true })).toMatchObject({ ok: false, modRevision: 2 });
@@ -58,7 +58,7 @@ test("a put with a time to live grants a lease of its own, if it takes effect", 
     expect(await client.lease.list()).toEqual({ count: 0, leases: [], next: null });
   }));
 
-test("leases and their keys come in pages", () =>
+test("leases and their keys are paginated", () =>
   withClient(1, async (client) => {
     for (let id = 5; id > 0; id--) await client.lease.grant({ ttlMs: 60_000, id: id * 10 });
     const first = await client.lease.list({ limit: 3 });
@@ -71,7 +71,7 @@ test("leases and their keys come in pages", () =>
     expect((await client.lease.timeToLive(10, { start: page.next }))?.keys.map(String)).toEqual(["99"]);
   }));
 
-test("what is wrong is refused before or by the store", () =>
+test("invalid lease requests are rejected by the client or the store", () =>
   withClient(1, async (client) => {
     await client.lease.grant({ ttlMs: 60_000, id: 7 });
     expect(await codeOf(client.lease.grant({ ttlMs: 60_000, id: 7 }))).toBe("LEASE_EXISTS");
@@ -92,7 +92,7 @@ test("what is wrong is refused before or by the store", () =>
   }));
 
 test(
-  "a lease is kept for longer than its time, over a change of leaders, until it is let go",
+  "keep-alive holds a lease beyond its TTL and across a leader change until it is stopped",
   () =>
     withClient(3, async (client, cluster) => {
       const { id } = await client.lease.grant({ ttlMs: 1500 });
@@ -116,7 +116,7 @@ test(
   30_000,
 );
 
-test("the end of a kept lease is reported", () =>
+test("keep-alive reports the loss of its lease", () =>
   withClient(1, async (client) => {
     const { id } = await client.lease.grant({ ttlMs: 1000 });
     const kept = await client.lease.keepAlive(id);
@@ -129,7 +129,7 @@ test("the end of a kept lease is reported", () =>
     expect(String(kept.lost.reason)).toContain(`Cannot keep lease ${id}: its lease has ended`);
   }));
 
-test("a signal ends the renewals, and so does the end of a block", () =>
+test("renewals stop on an abort signal or at the end of a using block", () =>
   withClient(1, async (client) => {
     const { id } = await client.lease.grant({ ttlMs: 1000 });
     const { revision } = await client.put("a", "v", { lease: id });

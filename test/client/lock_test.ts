@@ -1,4 +1,4 @@
-/** Locks of the library before real nodes: the order of the queue, tokens, semaphores, time limits, and what happens when a holder is cut off. */
+/** Locks in the client library against real nodes: queue order, tokens, semaphores, timeouts and partitioned holders. */
 import { expect, test } from "bun:test";
 import { assert } from "../../src/lib/assert.ts";
 import { ProaError } from "../../src/lib/errors.ts";
@@ -54,7 +54,7 @@ async function isPending(client: Client, promise: Promise<unknown>): Promise<boo
   return !isOver;
 }
 
-test("one after the other has it, in the order of arrival, and tokens rise", () =>
+test("clients acquire the lock in arrival order, with increasing tokens", () =>
   withClient(3, async (client) => {
     const waiting = await inOrder(client, { name: "a", count: 4, holders: 1 });
     const tokens: number[] = [];
@@ -74,7 +74,7 @@ test("one after the other has it, in the order of arrival, and tokens rise", () 
     expect(second.token).toBeGreaterThan(first.token);
   }));
 
-test("a lock has as many holders as asked for, and each release admits the next one", () =>
+test("a semaphore admits the configured number of holders, and each release admits the next waiter", () =>
   withClient(1, async (client) => {
     const waiting = await inOrder(client, { name: "s", count: 5, holders: 2 });
     const [first, second, third, fourth, fifth] = waiting;
@@ -87,7 +87,7 @@ test("a lock has as many holders as asked for, and each release admits the next 
     await Promise.all([fourth, fifth].map(async (promise) => (await promise)?.release()));
   }));
 
-test("a client that gives up leaves the queue at once, and rejects with the reason", () =>
+test("an aborted waiter leaves the queue immediately and rejects with the abort reason", () =>
   withClient(1, async (client) => {
     const held = await client.lock("g", { ttlMs });
     const tooLate = await rejection(client.lock("g", { ttlMs, timeoutMs: 500 }));
@@ -129,7 +129,7 @@ test("a waiting client that loses its lease goes to the end of the queue", () =>
     await (await unlucky)?.release();
   }));
 
-test("a lock outlives the leader", () =>
+test("a lock survives the loss of the leader", () =>
   withClient(3, async (client, cluster) => {
     const renewed = Promise.withResolvers<undefined>();
     let leaderIsGone = false;
@@ -148,7 +148,7 @@ test("a lock outlives the leader", () =>
     expect((await client.get(lock.key))?.createRevision).toBe(lock.token);
   }));
 
-test("a holder that is cut off loses the lock before the next client holds it", () =>
+test("a partitioned holder loses the lock before the next client acquires it", () =>
   withClient(1, async (client, cluster) => {
     const proxy = await CuttingProxy.start({
       target: cluster.one.service.port,

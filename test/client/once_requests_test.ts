@@ -34,7 +34,7 @@ async function failure(promise: Promise<unknown>): Promise<ProaError> {
   throw new Error("it did not fail as it should");
 }
 
-test("a write that was not answered is sent again under the same id until it is", async () => {
+test("a write without a response is retried with the same id until a response arrives", async () => {
   let tries = 0;
   const requests = await asked(
     () => (++tries < 3 ? "cut" : ok({ revision: 7, mod_revision: 7 })),
@@ -49,7 +49,7 @@ test("a write that was not answered is sent again under the same id until it is"
   expect(ids[0]).toMatch(/^50-[0-9a-f]{20}$/);
 });
 
-test("a node that waits for a leader until the end of its time does not keep a write from the others", async () => {
+test("a node that spends its whole timeout waiting for a leader does not block failover of a write", async () => {
   const cutOff = readyNode(({ headers }) => ({
     ...{ status: 503, body: JSON.stringify({ error: { code: "NO_LEADER", exit: 3, message: "no", applied: "no" } }) },
     afterMs: Number(headers["x-proa-timeout-ms"]),
@@ -62,7 +62,7 @@ test("a node that waits for a leader until the end of its time does not keep a w
   });
 });
 
-test("a write that is never answered is unknown, and the error names the id; one without an id is sent once", async () => {
+test("a write with no response fails as unknown with its id, and a write without an id is sent once", async () => {
   const requests = await asked(
     () => "cut",
     async (client) => {

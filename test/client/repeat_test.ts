@@ -1,4 +1,4 @@
-/** Writes of the library that are sent again under one id: what is repeated, what is renewed, and what the caller learns. */
+/** Retries of library writes under one request id: resent requests, session renewal and the reported outcome. */
 import { expect, test } from "bun:test";
 import { assert } from "../../src/lib/assert.ts";
 import { ByteWriter } from "../../src/lib/byte_writer.ts";
@@ -82,7 +82,7 @@ const refuse: Behaviour = (socket, request) => {
   answerWith(socket, request, "notApplied", new ProaError("NO_LEADER", "Cannot write: nobody leads"));
 };
 
-test("a write that was not answered is sent again as it was, under the same id, until it is", () =>
+test("a write that was not answered is sent again unchanged, with the same id, until a response arrives", () =>
   withStub(first(cut, tellUnknown, refuse, cut), async (client, asked) => {
     const written = await Promise.all([client.put("a", "1"), client.delete("b")]);
     expect(written.map(({ revision }) => revision)).toEqual([2, 2]);
@@ -93,7 +93,7 @@ test("a write that was not answered is sent again as it was, under the same id, 
     expect(asked().at(-1)?.id).toMatch(/^1-[0-9a-f]{20}\.2$/);
   }));
 
-test("what a caller does with its bytes after it gave up does not change what is sent again", () => {
+test("mutating a buffer after aborting its call does not change the retried request", () => {
   let answer: Behaviour = () => undefined;
   return withStub(
     (socket, request) => {
@@ -116,7 +116,7 @@ test("what a caller does with its bytes after it gave up does not change what is
   );
 });
 
-test("calls that have ended are not sent again after a refusal, and the rest gets another id", () => {
+test("aborted calls are not retried after a rejection, and the remaining calls get a new id", () => {
   let refuseIt = (): void => undefined;
   const later: Behaviour = (socket, request) => {
     refuseIt = () => {
@@ -137,7 +137,7 @@ test("calls that have ended are not sent again after a refusal, and the rest get
   });
 });
 
-test("a session that is too old is renewed for a request that was never sent before, and an error for one that was", () => {
+test("an expired session is renewed for a first attempt, and is an error for a retry", () => {
   const expired: Behaviour = (socket, request) => {
     answerOnce(socket, request, "requestExpired", 5000);
   };
@@ -155,7 +155,7 @@ test("a session that is too old is renewed for a request that was never sent bef
   });
 });
 
-test("a refusal that comes after a loss does not make it undone", () => {
+test("a rejection after a lost response leaves the outcome unknown", () => {
   const tooLarge: Behaviour = (socket, request) => {
     answerWith(socket, request, "invalid", new ProaError("TOO_LARGE", "Cannot put: it is too large"));
   };
@@ -167,7 +167,7 @@ test("a refusal that comes after a loss does not make it undone", () => {
   });
 });
 
-test("a write that is never answered is unknown when its time is up", () =>
+test("a write that never gets a response has an unknown outcome at its deadline", () =>
   withStub(
     () => undefined,
     async (client, asked) => {

@@ -1,4 +1,4 @@
-/** Errors and reports of nodes, read from bytes that may be anything. */
+/** Parsing of node errors and reports from arbitrary bytes. */
 import { expect, test } from "bun:test";
 import { parseNodeReport } from "../../src/client/node_status.ts";
 import { parseServerError } from "../../src/client/http/server_error.ts";
@@ -8,7 +8,7 @@ function bytes(value: unknown): Uint8Array {
   return new TextEncoder().encode(JSON.stringify(value));
 }
 
-test("an error is passed on as it is", () => {
+test("a server error is passed through unchanged", () => {
   const error = {
     code: "PRECONDITION_FAILED",
     exit: 6,
@@ -22,7 +22,7 @@ test("an error is passed on as it is", () => {
   expect(parsed?.toJSON()).toEqual({ error });
 });
 
-test("a code that only a newer node knows keeps its meaning for scripts", () => {
+test("an unknown error code from a newer node is mapped by its HTTP status", () => {
   const codes = [503, 504, 403, 418, 500].map(
     (status) => parseServerError(bytes({ error: { code: "NEW", message: "m" } }), status)?.code,
   );
@@ -30,14 +30,14 @@ test("a code that only a newer node knows keeps its meaning for scripts", () => 
   expect(parseServerError(bytes({ error: { code: "toString", message: "m" } }), 503)?.code).toBe("NO_LEADER");
 });
 
-test("what is no error is none", () => {
+test("a body that is not an error parses as null", () => {
   for (const value of [null, 7, [], {}, { error: "x" }, { error: { code: "NO_LEADER" } }]) {
     expect(parseServerError(bytes(value), 503)).toBe(null);
   }
   expect(parseServerError(Uint8Array.of(0xff), 503)).toBe(null);
 });
 
-test("a report needs every field that is looked at", () => {
+test("a node report with a missing or mistyped field is rejected", () => {
   const whole = report({ id: 1, role: "leader", term: 3, leader: 1 });
   expect(parseNodeReport(bytes(whole))).toEqual(whole);
   for (const name of Object.keys(whole)) {

@@ -55,7 +55,7 @@ test("a malformed selection deletes nothing, and the documented ways to delete e
     }
   }));
 
-test("a wrong type or a misspelt condition is named, and nothing is written", () =>
+test("a wrong type or a misspelt condition is reported, and nothing is written", () =>
   withClients("root", async (client) => {
     const then = [{ put: "a", value: "1" }];
     for (const [call, message] of [
@@ -106,7 +106,7 @@ test("a view validates reads and writes, and follows changes", () =>
     expect(await keys()).toEqual(["b"]);
   }));
 
-test("concurrent updates and increments each count once, and keep the lease", () =>
+test("concurrent updates and increments are each applied once, and keep the lease", () =>
   withClients("writer", async (client, other) => {
     const { lease } = await client.put("app/n", "0", { ttlMs: 600_000 });
     const adding = Array.from({ length: 40 }, async (_, at) =>
@@ -122,7 +122,7 @@ test("concurrent updates and increments each count once, and keep the lease", ()
     expect(await failure(client.incr("app/big", 2n ** 62n))).toContain("more than 64 bits");
   }));
 
-test("a burst of increments shares writes, and an invalid one fails alone", () =>
+test("a burst of increments is batched, and an invalid increment fails alone", () =>
   withClients("writer", async (client) => {
     const view = client.prefix("app/").json(z.number().min(0));
     const invalid = failure(view.incr("n", -5000));

@@ -6,7 +6,7 @@ function timesOf({ renewAt, lostAt, goneAt }: LeaseValidity): readonly number[] 
   return [renewAt, lostAt, goneAt];
 }
 
-test("a lease is renewed after a third of its time, lost after seven tenths, and unused after nine tenths", () => {
+test("a lease is renewed at a third of its TTL, lost at 70% and no longer used at 90%", () => {
   const validity = new LeaseValidity({ ttlMs: 6000, sentAt: 100 });
   expect(timesOf(validity)).toEqual([2100, 4300, 5500]);
   validity.confirm(2200);

@@ -1,11 +1,11 @@
-/** Reading the end of a file that somebody else appends to. */
+/** Tailing a file that another process appends to. */
 import { expect, test } from "bun:test";
 import { appendFileSync, truncateSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { LogFile } from "../../src/demo/log_file.ts";
 import { inTempDirectory } from "../helpers/temp_directory.ts";
 
-test("the last lines, then those that are completed later, each once", async () => {
+test("returns the last lines, then each newly completed line once", async () => {
   await inTempDirectory((directory) => {
     const path = join(directory, "log");
     const log = new LogFile(path);
@@ -20,7 +20,7 @@ test("the last lines, then those that are completed later, each once", async () 
   });
 });
 
-test("a file that was cut is read from its beginning", async () => {
+test("a truncated file is read again from the beginning", async () => {
   await inTempDirectory((directory) => {
     const path = join(directory, "log");
     writeFileSync(path, "one\ntwo\n");
@@ -32,7 +32,7 @@ test("a file that was cut is read from its beginning", async () => {
   });
 });
 
-test("of a large file only the end is read, and no broken line is shown", async () => {
+test("only the tail of a large file is read, and no partial line is returned", async () => {
   await inTempDirectory((directory) => {
     const path = join(directory, "log");
     const line = "x".repeat(99);

@@ -1,4 +1,4 @@
-/** Loss between the nodes of a local cluster: what a stream loses comes late and in order, what datagrams lose is gone. */
+/** Packet loss between the nodes of a local cluster: lost stream segments arrive late and in order, and lost datagrams never arrive. */
 import { describe, expect, test } from "bun:test";
 import { once } from "node:events";
 import { connect, createServer, type AddressInfo } from "node:net";
@@ -33,10 +33,10 @@ function arrivals(random: Random, writes: readonly (readonly [at: number, bytes:
   return arrived;
 }
 
-describe("a stream whose segments get lost", () => {
+describe("a stream with segment loss", () => {
   const [lost, sent] = [true, false];
 
-  test("waits for none of them while none is lost", () => {
+  test("adds no delay when no segment is lost", () => {
     expect(
       arrivals(losing(), [
         [5, 100],
@@ -45,7 +45,7 @@ describe("a stream whose segments get lost", () => {
     ).toEqual([5, 6]);
   });
 
-  test("waits a round trip where others follow the lost one, and what is written later waits, too", () => {
+  test("delays by one round trip when other segments follow the lost one, and blocks later writes", () => {
     expect(
       arrivals(losing(sent, lost, sent, sent), [
         [5, 5000],
@@ -54,7 +54,7 @@ describe("a stream whose segments get lost", () => {
     ).toEqual([6, 6]);
   });
 
-  test("waits for a probe where the last of several is lost", () => {
+  test("waits for a tail loss probe when the last of several segments is lost", () => {
     expect(
       arrivals(losing(sent, sent, sent, lost), [
         [5, 5000],
@@ -69,12 +69,12 @@ describe("a stream whose segments get lost", () => {
     ).toEqual([17, 17]); // the probe of the second is what tells of the first
   });
 
-  test("waits for no probe where something has told of another loss: what repeats that one tells of this one", () => {
+  test("detects a tail loss without a probe when an earlier segment is retransmitted", () => {
     expect(arrivals(losing(lost, sent, lost), [[5, 4000]])).toEqual([7]);
     expect(arrivals(losing(lost, sent, lost, lost), [[5, 4000]])).toEqual([207]);
   });
 
-  test("waits for the timeout where one that travels alone is lost, and less when something follows that arrives", () => {
+  test("waits for the retransmission timeout when a lone segment is lost, or less if a later one arrives", () => {
     expect(arrivals(losing(lost), [[5, 100]])).toEqual([205]);
     expect(
       arrivals(losing(lost, sent), [
@@ -84,7 +84,7 @@ describe("a stream whose segments get lost", () => {
     ).toEqual([51, 51]);
   });
 
-  test("sends what repeats a lost one, and is lost, too, again a round trip after something that follows it", () => {
+  test("resends a lost retransmission one round trip after a later segment", () => {
     expect(
       arrivals(losing(lost, sent, lost, sent), [
         [5, 100],
@@ -95,7 +95,7 @@ describe("a stream whose segments get lost", () => {
     expect(arrivals(losing(lost, lost, sent, lost, sent), [[5, 4000]])).toEqual([7]);
   });
 
-  test("waits for a timeout that doubles where nothing follows, and for the shortest one once that has come", () => {
+  test("doubles the retransmission timeout while no segment follows, and resets it after delivery", () => {
     expect(arrivals(losing(lost, lost, lost), [[5, 100]])).toEqual([1405]);
     expect(
       arrivals(losing(lost, lost, sent, lost), [
@@ -106,7 +106,7 @@ describe("a stream whose segments get lost", () => {
   });
 });
 
-test("a relay of TCP passes everything on, both ways and in order, and ends with either side", async () => {
+test("a TCP relay forwards all data in order in both directions, and closes with either side", async () => {
   const server = createServer((socket) => socket.pipe(socket)).listen(0, host);
   await once(server, "listening");
   const { port } = server.address() as AddressInfo;
@@ -126,7 +126,7 @@ test("a relay of TCP passes everything on, both ways and in order, and ends with
   server.close();
 }, 30_000);
 
-test("a relay of datagrams loses those that chance says, and no others", async () => {
+test("a UDP relay drops exactly the randomly selected datagrams", async () => {
   const arrived: number[] = [];
   const target = await openUdp({ hostname: host, port: 0, receive: (datagram) => arrived.push(datagram[0] ?? 0) });
   const random = losing(false, true, false, true, true, false);

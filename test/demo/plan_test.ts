@@ -1,4 +1,4 @@
-/** Which nodes a start runs, by what is on disk. */
+/** How the data on disk determines which nodes are started. */
 import { expect, test } from "bun:test";
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -8,7 +8,7 @@ import { planCluster } from "../../src/demo/plan.ts";
 import { parseServers } from "../../src/api/server_list.ts";
 import { inTempDirectory } from "../helpers/temp_directory.ts";
 
-test("without data there are three nodes, or as many as are asked for", async () => {
+test("a fresh cluster has three nodes, or the requested number", async () => {
   await inTempDirectory(async (directory) => {
     const layout = new Layout(join(directory, "none"));
     const usual = await planCluster(layout, null);
@@ -17,7 +17,7 @@ test("without data there are three nodes, or as many as are asked for", async ()
   });
 });
 
-test("data decides how many nodes there are, wherever they listened", async () => {
+test("existing data determines the node count, regardless of previous addresses", async () => {
   await inTempDirectory(async (directory) => {
     const layout = layoutWithData(directory, [1, 2]);
     const plan = await planCluster(layout, null);
@@ -27,7 +27,7 @@ test("data decides how many nodes there are, wherever they listened", async () =
   });
 });
 
-test("a cluster of which one node has lost its data is not continued", async () => {
+test("a cluster is not restarted if one node has lost its data", async () => {
   await inTempDirectory(async (directory) => {
     const layout = layoutWithData(directory, [1, 2]);
     layout.removeData(2);
@@ -37,7 +37,7 @@ test("a cluster of which one node has lost its data is not continued", async () 
   });
 });
 
-test("node directories that no local cluster made are left alone", async () => {
+test("node directories that were not created by a local cluster are left untouched", async () => {
   await inTempDirectory(async (directory) => {
     const layout = new Layout(directory);
     addData(layout, 1);

@@ -15,7 +15,7 @@ import {
 /** So many blocks are left to the demos of other tests, which come and go meanwhile. */
 const skipped = 47;
 
-test("a plan is a block of neighbours on loopback, and all of it is free", async () => {
+test("a port plan is a block of consecutive free ports on loopback", async () => {
   const { servers } = await planPorts(3, skipped);
   const first = servers[0]?.replicate.port ?? 0;
   expect((first - firstReplicatePort) % 10).toBe(0);
@@ -27,7 +27,7 @@ test("a plan is a block of neighbours on loopback, and all of it is free", async
   for (const port of portsOf({ servers })) expect(await portIsFree("127.0.0.1", port)).toBe(true);
 });
 
-test("a port that is taken by UDP alone is not free", async () => {
+test("a port that is bound only for UDP is not free", async () => {
   const [port = 0] = await freePorts("127.0.0.1", 1);
   const socket = createSocket("udp4");
   await binds(socket, port + 1);
@@ -46,7 +46,7 @@ test("free ports come only from ranges that this process has claimed", async () 
   neighbor.close();
 });
 
-test("free ports are drawn where no system takes the ports of outgoing connections from", async () => {
+test("free ports are chosen outside the ephemeral port range", async () => {
   const ports = [...(await freePorts("127.0.0.1", 10)), ...(await freePorts("127.0.0.1", 10))];
   expect(new Set(ports).size).toBe(20);
   for (const port of ports) {
@@ -55,7 +55,7 @@ test("free ports are drawn where no system takes the ports of outgoing connectio
   }
 });
 
-test("one taken port moves the whole block, and is named", async () => {
+test("one busy port shifts the whole block and is reported", async () => {
   const before = await planPorts(2, skipped);
   const taken = before.servers[1]?.service.port ?? 0;
   await whileListening(taken, async () => {

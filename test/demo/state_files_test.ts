@@ -1,4 +1,4 @@
-/** The files by which processes find each other, and what is made of damaged ones. */
+/** The state files through which processes find each other, and the handling of corrupt files. */
 import { expect, test } from "bun:test";
 import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -12,7 +12,7 @@ import { inTempDirectory } from "../helpers/temp_directory.ts";
 
 const servers = parseServers("1,127.0.0.1:4001;2,127.0.0.1:4002");
 
-test("node.json names the process that serves a directory, until it is removed", async () => {
+test("node.json identifies the process that serves a directory, until the file is removed", async () => {
   await inTempDirectory((directory) => {
     const file = { pid: 4711, id: 2, service: "127.0.0.1:5002", replicate: "127.0.0.1:4002", startedAt: "2030-01-01" };
     expect(readNodeFile(directory)).toBe(null);
@@ -25,7 +25,7 @@ test("node.json names the process that serves a directory, until it is removed",
   });
 });
 
-test("a node.json that is damaged or says nonsense says nothing", async () => {
+test("a corrupt or invalid node.json is ignored", async () => {
   await inTempDirectory((directory) => {
     const good = { pid: 1, id: 1, service: "h:1", replicate: "h:2", started_at: "x" };
     for (const bad of [
@@ -48,7 +48,7 @@ test("a node.json that is damaged or says nonsense says nothing", async () => {
   });
 });
 
-test("cluster.json reads back as it was written", async () => {
+test("cluster.json round-trips unchanged", async () => {
   await inTempDirectory((directory) => {
     const layout = new Layout(directory);
     expect(readClusterFile(layout)).toBe(null);
@@ -62,7 +62,7 @@ test("cluster.json reads back as it was written", async () => {
   });
 });
 
-test("a file is replaced as a whole, and a failure leaves no other file", async () => {
+test("a file is replaced atomically, and a failure leaves no temporary file", async () => {
   await inTempDirectory((directory) => {
     const path = join(directory, "file");
     replaceFile(path, "old");
@@ -76,7 +76,7 @@ test("a file is replaced as a whole, and a failure leaves no other file", async 
   });
 });
 
-test("a request is pending until it is finished; strange files are none", async () => {
+test("a request is pending until it is finished, and unrelated files are ignored", async () => {
   await inTempDirectory((directory) => {
     const layout = new Layout(directory);
     expect(pendingRequests(layout)).toEqual([]);
@@ -91,7 +91,7 @@ test("a request is pending until it is finished; strange files are none", async 
   });
 });
 
-test("deleting a cluster deletes what is its own, and nothing else", async () => {
+test("deleting a cluster removes only its own files", async () => {
   await inTempDirectory((directory) => {
     const layout = new Layout(join(directory, "demo"));
     for (const id of [1, 2]) {

@@ -1,4 +1,4 @@
-/** What is in deploy/ for Prometheus and Grafana: it names metrics that there are and commands that proa takes, and raises the right alerts. */
+/** The Prometheus and Grafana files in deploy/ reference existing metrics and valid commands, and raise the right alerts. */
 import { expect, test } from "bun:test";
 import { spawnSync } from "node:child_process";
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
@@ -26,7 +26,7 @@ const dashboard: { readonly panels: readonly Panel[]; readonly templating: unkno
 );
 const queries = dashboard.panels.flatMap(({ targets }) => targets.map(({ expr }) => expr));
 
-test("dashboard, rules and their tests name no metric that a node does not have", () => {
+test("the dashboard, the rules and their tests reference only metrics that a node exports", () => {
   const there = metrics.flatMap(({ name, type }) =>
     type === "histogram" ? ["_bucket", "_sum", "_count"].map((end) => name + end) : [name],
   );
@@ -37,7 +37,7 @@ test("dashboard, rules and their tests name no metric that a node does not have"
   expect(queries.length).toBeGreaterThan(20);
 });
 
-test("every alert has a test that raises it, a line in the docs, a summary and a command", () => {
+test("every alert has a test that triggers it, a line in the docs, a summary and a command", () => {
   const alerts = rules.split(/^ +- alert: /m).slice(1);
   expect(alerts.length).toBeGreaterThanOrEqual(15);
   for (const alert of alerts) {
@@ -54,7 +54,7 @@ test("every alert has a test that raises it, a line in the docs, a summary and a
   }
 });
 
-test("every panel reads the data source that its user chooses", () => {
+test("every panel uses the data source that the user selects", () => {
   const sources = dashboard.panels.flatMap(({ datasource, targets }) => [
     datasource,
     ...targets.map((one) => one.datasource),
@@ -66,7 +66,7 @@ const missing = spawnSync("promtool", ["--version"]).error !== undefined;
 const withPromtool = (name: string, body: () => Promise<void>): void =>
   test.skipIf(missing)(`${name}${missing ? " (promtool is not installed here)" : ""}`, body, 30_000);
 
-withPromtool("Prometheus takes the rules, and the queries of the dashboard", async () => {
+withPromtool("Prometheus accepts the rules and the dashboard queries", async () => {
   const directory = mkdtempSync(join(tmpdir(), "proa-rules-"));
   try {
     const asRules = queries.map((query, at) => ({
@@ -82,7 +82,7 @@ withPromtool("Prometheus takes the rules, and the queries of the dashboard", asy
   }
 });
 
-withPromtool("each alert fires on its case, and none on a healthy cluster", async () => {
+withPromtool("each alert fires in its test case, and none fires on a healthy cluster", async () => {
   const { status, stderr } = await run("promtool", ["test", "rules", ...caseFiles]);
   expect([status, stderr]).toEqual([0, ""]);
 });

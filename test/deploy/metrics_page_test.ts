@@ -1,4 +1,4 @@
-/** The table in docs/operating/monitoring.md is the table of metrics in the sources, and that one keeps the conventions of Prometheus. */
+/** The table in docs/operating/monitoring.md matches the metrics in the sources, which follow the Prometheus conventions. */
 import { expect, test } from "bun:test";
 import { readFileSync } from "node:fs";
 import { metrics } from "../../src/service/metrics/table.ts";
@@ -14,7 +14,7 @@ test("docs/operating/monitoring.md lists every metric as the node describes it",
   expect(found).toEqual(expected);
 });
 
-test("names are unique, and end with their unit and with what they count", () => {
+test("metric names are unique and have the correct unit and counter suffixes", () => {
   const names = metrics.map(({ name }) => name);
   expect(new Set(names).size).toBe(names.length);
   for (const { name, type, unit = "" } of metrics) {

@@ -12,7 +12,7 @@ const deploy = fileURLToPath(new URL("../../deploy/", import.meta.url));
 const systemdReason = missing(["systemd-analyze"]);
 
 test.skipIf(systemdReason !== null)(
-  `systemd finds nothing wrong with the unit, for one node and for several${leftOut(systemdReason)}`,
+  `systemd accepts the unit, for one node and for several${leftOut(systemdReason)}`,
   () =>
     inTempDirectory(async (directory) => {
       // The program need not be installed here.
@@ -31,12 +31,15 @@ test.skipIf(systemdReason !== null)(
 
 const shellReason = missing(["shellcheck"]);
 
-test.skipIf(shellReason !== null)(`shellcheck finds nothing in the image script${leftOut(shellReason)}`, async () => {
-  const script = join(deploy, "container", "image.sh");
-  expect(await run("shellcheck", [script], { env: process.env })).toEqual({ status: 0, stdout: "", stderr: "" });
-});
+test.skipIf(shellReason !== null)(
+  `shellcheck reports no issues in the image script${leftOut(shellReason)}`,
+  async () => {
+    const script = join(deploy, "container", "image.sh");
+    expect(await run("shellcheck", [script], { env: process.env })).toEqual({ status: 0, stdout: "", stderr: "" });
+  },
+);
 
-test.skipIf(process.platform === "win32")("the image script refuses what it can make no image of", async () => {
+test.skipIf(process.platform === "win32")("the image script rejects invalid arguments", async () => {
   const script = join(deploy, "container", "image.sh");
   for (const [args, status, says] of [
     [[], 2, "Usage:"],

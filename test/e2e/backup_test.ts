@@ -24,7 +24,7 @@ async function must(cluster: RealCluster, line: string, stdin = ""): Promise<str
 }
 
 test(
-  "save names a space that is down, saves the rest, and keeps the previous file",
+  "save reports a space that is down, saves the other spaces and keeps the previous file",
   () =>
     withCluster(async (cluster) => {
       const file = join(cluster.directory, "backup");
@@ -88,7 +88,7 @@ test.skipIf(noEtcdctl !== null)(
 );
 
 const noMounts = missing(["unshare", "mount"], { root: true });
-test.skipIf(noMounts !== null)(`restore and recovery work on a volume of another user${leftOut(noMounts)}`, () =>
+test.skipIf(noMounts !== null)(`restore and recovery work on a volume owned by another user${leftOut(noMounts)}`, () =>
   inTempDirectory(async (cwd) => {
     const script = `
       mkdir data; mount -t tmpfs -o uid=1234 none data; mkdir data/lost+found

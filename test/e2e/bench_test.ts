@@ -1,4 +1,4 @@
-/** `proa bench` on the compiled executable: clusters of its own, and nothing left behind. */
+/** `proa bench` on the compiled executable: temporary clusters and their cleanup. */
 import { expect, test } from "bun:test";
 import { mkdtempSync, readdirSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -8,7 +8,7 @@ import { run } from "../helpers/run.ts";
 
 proaBinary();
 
-test("mixed load on a cluster of its own, checked, and all of it removed afterwards", async () => {
+test("bench runs a checked mixed load on a temporary cluster and cleans up afterwards", async () => {
   const directory = mkdtempSync(join(tmpdir(), "proa-e2e-bench-"));
   const line = "bench --local 3 --op mixed --check --key-count 50 --callers 16 --connections 4 --json";
   const end = await run(proaBinary(), [...line.split(" "), "--duration", "400ms", "--warmup", "50ms"], {
@@ -25,7 +25,7 @@ test("mixed load on a cluster of its own, checked, and all of it removed afterwa
   rmSync(directory, { recursive: true });
 }, 60_000);
 
-test("both transports through relays that lose packets: one row each, and all of it removed afterwards", async () => {
+test("bench reports one row per transport under packet loss and cleans up afterwards", async () => {
   const directory = mkdtempSync(join(tmpdir(), "proa-e2e-bench-"));
   const line = "bench --local 3 --transport tcp,udp --loss 2 --callers 8 --duration 300ms --warmup 50ms --json";
   const end = await run(proaBinary(), line.split(" "), { env: { ...process.env, TMPDIR: directory } });
@@ -40,13 +40,13 @@ test("both transports through relays that lose packets: one row each, and all of
   rmSync(directory, { recursive: true });
 }, 120_000);
 
-test("a run whose time is over before anything was measured is no result", async () => {
+test("a run that times out before any measurement fails", async () => {
   const line = "bench --local 1 --warmup 1m --timeout 3s --json";
   const end = await run(proaBinary(), line.split(" "), { env: process.env });
   expect([end.status, end.stderr]).toEqual([3, expect.stringContaining("no request completed during the measurement")]);
 }, 60_000);
 
-test("without a cluster it says how to get one", async () => {
+test("without a cluster, bench explains how to start one", async () => {
   const end = await run(proaBinary(), ["bench", "-e", "127.0.0.1:1", "--timeout", "200ms"], { env: process.env });
   expect(end.status).toBe(3);
   expect(end.stderr).toContain("proa bench --local 3");

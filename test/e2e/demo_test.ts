@@ -21,7 +21,7 @@ import { missing } from "../helpers/tools.ts";
 
 proaBinary();
 
-test("up, even twice at once, a put, the loss of nodes, down, and everything is still there", async () => {
+test("data survives concurrent demo up commands, node failures and demo down", async () => {
   await withDemo(async (demo) => {
     const ups = await Promise.all([demo.proa("demo up"), demo.proa("demo up")]);
     expect(ups.map(({ status }) => status)).toEqual([0, 0]);
@@ -71,7 +71,7 @@ test("up, even twice at once, a put, the loss of nodes, down, and everything is 
   });
 }, 60_000);
 
-test("over UDP as over TCP, with the same data", async () => {
+test("the demo restarts over UDP with the data that was written over TCP", async () => {
   await withDemo(async (demo) => {
     expect((await demo.proa("demo up --nodes 1")).status).toBe(0);
     expect((await demo.proa("kv put a 1")).status).toBe(0);
@@ -87,7 +87,7 @@ test("over UDP as over TCP, with the same data", async () => {
   });
 }, 60_000);
 
-test("in the foreground: other terminals use it, kill and restart its nodes, and end it", async () => {
+test("other terminals can use a foreground demo, kill and restart its nodes, and stop it", async () => {
   await withDemo(async (demo) => {
     const foreground = demo.foreground();
     await until("the demo says that it serves", () => Promise.resolve(foreground.output().includes("kill leader")));
@@ -112,7 +112,7 @@ for (const [signal, status] of [
   ["SIGTERM", 143],
   ["SIGKILL", null],
 ] as const) {
-  test(`in the foreground: ${signal} ends the nodes too`, async () => {
+  test(`${signal} to a foreground demo also stops its nodes`, async () => {
     await withDemo(async (demo) => {
       const foreground = demo.foreground("--nodes", "1");
       await until("the demo says that it serves", () => Promise.resolve(foreground.output().includes("\n")));
@@ -145,7 +145,7 @@ test("a start waits for a node of a killed demo that has removed node.json but s
   });
 });
 
-test("a start that is interrupted leaves no process and no data", async () => {
+test("an interrupted start leaves no processes and no data", async () => {
   await withDemo(async (demo) => {
     for (let cameLate = true; cameLate;) {
       const foreground = demo.foreground();
@@ -161,7 +161,7 @@ test("a start that is interrupted leaves no process and no data", async () => {
   });
 }, 60_000);
 
-test("a taken port moves all nodes, and every command follows: env, and the logs of all, of one, as JSON, and as they grow", async () => {
+test("a busy port moves all nodes to other ports, and demo env and demo logs still work", async () => {
   await withDemo(async (demo) => {
     expect((await demo.proa("demo logs")).status).toBe(5);
     const server = createServer();
@@ -215,7 +215,7 @@ test("a demo avoids ports that another start has reserved but does not listen on
   });
 }, 60_000);
 
-test("an invalid PROA_DEMO_PORT is named", async () => {
+test("an invalid PROA_DEMO_PORT is reported", async () => {
   await withDemo(async (demo) => {
     demo.firstPort = 65_000;
     const { status, stderr } = await demo.proa("demo up");
@@ -223,7 +223,7 @@ test("an invalid PROA_DEMO_PORT is named", async () => {
   });
 });
 
-test("a node whose port another demo took meanwhile is not taken for one that serves", async () => {
+test("a node whose port was taken by another demo is not mistaken for a running node", async () => {
   await withDemo(async (demo) => {
     expect((await demo.proa("demo up --nodes 1")).status).toBe(0);
     const runtime = { self: [proaBinary()] as const, openSqlite };
@@ -236,7 +236,7 @@ test("a node whose port another demo took meanwhile is not taken for one that se
   });
 }, 60_000);
 
-test("a node that cannot start is named with its log, and nothing is left running", async () => {
+test("a node that cannot start is reported with its log, and no process is left running", async () => {
   await withDemo(async (demo) => {
     await demo.proa("demo up --nodes 1");
     const { data, log } = (await demo.status()).nodes[0] ?? { data: "", log: "" };
@@ -254,7 +254,7 @@ test("a node that cannot start is named with its log, and nothing is left runnin
 }, 60_000);
 
 test.skipIf(missing(["script"]) !== null)(
-  "at a terminal: a prompt for command lines, where Ctrl-C ends a command first and the demo then",
+  "the interactive prompt runs commands, and Ctrl-C stops the running command first, then the demo",
   async () => {
     await withDemo(async (demo) => {
       const terminal = new Terminal(demo, "demo");
@@ -281,7 +281,7 @@ test.skipIf(missing(["script"]) !== null)(
 );
 
 test.skipIf(missing(["script"]) !== null)(
-  "at a terminal: Ctrl-C clears a line, Tab completes, and the history is kept",
+  "the interactive prompt clears the line on Ctrl-C, completes on Tab and keeps its history",
   async () => {
     await withDemo(async (demo) => {
       const terminal = new Terminal(demo, "demo --nodes 1", "xterm");

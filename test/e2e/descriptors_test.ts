@@ -10,7 +10,7 @@ const reason = missing(["prlimit"]);
 const limited = ["prlimit", "--nofile=100:100", proaBinary()];
 
 test.skipIf(reason !== null)(
-  `a full leader accepts forwarded writes, but no client that poses as a peer${leftOut(reason)}`,
+  `a leader at its connection limit accepts forwarded writes, but no client posing as a peer${leftOut(reason)}`,
   async () => {
     const cluster = await RealCluster.start(2, ["--election-timeout", "1s"], { programs: { 1: limited, 2: limited } });
     await withLogs(cluster, async () => {

@@ -1,4 +1,4 @@
-/** `proa doctor`: real nodes with real problems, each found by its name, and nothing else; a healthy demo is called healthy. */
+/** `proa doctor` reports exactly the problems of real nodes, and no problem for a healthy demo. */
 import { type ChildProcess, spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
@@ -38,7 +38,7 @@ async function found(
   return { list: findings.map(({ check, nodes }) => `${check} ${nodes.join()}`), status };
 }
 
-test("a healthy demo is called healthy; one failure from no quorum, and none, are found with what mends them", async () => {
+test("doctor passes a healthy demo, and reports an at-risk or lost quorum with a fix", async () => {
   await withDemo(async (demo) => {
     await demo.proa("demo up");
     const healthy = await demo.proa("doctor");
@@ -72,7 +72,7 @@ const wrongClock = `FAKETIME_DONT_FAKE_MONOTONIC=1 FAKETIME=+1h \\
   LD_PRELOAD=$(ls /usr/lib/*/faketime/libfaketime.so.1 | head -n 1) exec "$0" "$@"`;
 
 test.skipIf(reason !== null)(
-  `what nodes lack on their machines is found: certificates, descriptors, room, time, a quick disk, the same build${leftOut(reason)}`,
+  `doctor detects problems with certificates, descriptors, disk space, clocks, disk latency and builds${leftOut(reason)}`,
   async () => {
     const programs = {
       1: ["sh", "-c", 'ulimit -n 120; exec "$0" "$@"', binary],
@@ -126,7 +126,7 @@ test.skipIf(reason !== null)(
   60_000,
 );
 
-test("nodes that do not hear each other are found by what differs: transport and key", async () => {
+test("doctor detects mismatched transports and cluster keys", async () => {
   await inTempDirectory(async (directory) => {
     const key = join(directory, "key");
     writeFileSync(key, "5ca1ab1e".repeat(8), { mode: 0o600 });
@@ -140,7 +140,7 @@ test("nodes that do not hear each other are found by what differs: transport and
   });
 }, 60_000);
 
-test("ports that everybody reaches and that refuse nobody are found; a cluster with users tells only them", async () => {
+test("doctor detects exposed unauthenticated ports, and needs credentials once auth is enabled", async () => {
   await withCluster(
     async (open) => expect(await found(open)).toEqual({ list: ["settings 1", "settings 1", "quorum "], status: 7 }),
     1,

@@ -34,7 +34,7 @@ const typed: readonly (readonly [string, string | undefined, RegExp])[] = [
   ["del a --from-key", undefined, /^2$/],
 ];
 
-test.skipIf(!hasEtcdctl)("etcdctl works as it is", () =>
+test.skipIf(!hasEtcdctl)("etcdctl works unmodified", () =>
   withNode(async (cluster, port) => {
     const env = { ...process.env, ETCDCTL_API: "3", ETCDCTL_ENDPOINTS: `http://127.0.0.1:${port}` };
     for (const [line, stdin, expected] of typed) {
@@ -49,7 +49,7 @@ test.skipIf(!hasEtcdctl)("etcdctl works as it is", () =>
   }),
 );
 
-test("an import from etcd takes its keys over, and follows what changes there, also after it was away", () =>
+test("an import from etcd copies its keys and follows changes, also after the source restarts", () =>
   withNode((source, port) =>
     withNode(async (target) => {
       const proa = (cluster: RealCluster, ...args: readonly string[]) =>

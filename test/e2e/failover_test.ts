@@ -1,4 +1,4 @@
-/** Nodes that die: nothing acknowledged is lost, and the rest go on. The times are measured by bench/failover.ts. */
+/** Node crashes: no acknowledged write is lost, and the other nodes keep serving. bench/failover.ts measures the failover times. */
 import { expect, test } from "bun:test";
 import { proaBinary } from "../helpers/binary.ts";
 import { stableLeader } from "./cluster.ts";
@@ -11,7 +11,7 @@ const onCluster = shareCluster();
 const onStableCluster = shareCluster(3, stableLeader);
 
 test(
-  "the leader is killed: the next put succeeds, and the node catches up when it is back",
+  "after the leader is killed, the next put succeeds and the node catches up on restart",
   onCluster(async (cluster) => {
     const acknowledged: string[] = [];
     for (let round = 0; round < 2; round++) {
@@ -42,7 +42,7 @@ test(
 );
 
 test(
-  "all nodes are killed in the middle of writes: every acknowledged write is there afterwards",
+  "every acknowledged write survives killing all nodes during writes",
   onCluster(async (cluster) => {
     const acknowledged: string[] = [];
     for (let round = 0; round < 2; round++) {
@@ -60,7 +60,7 @@ test(
 );
 
 test(
-  "leadership is handed over under load: no put fails",
+  "no put fails during a leadership transfer under load",
   onStableCluster(async (cluster) => {
     const load = new Load(cluster, { callers: 16, prefix: "t" });
     for (let round = 0; round < 2; round++) {
@@ -82,7 +82,7 @@ test(
 );
 
 test(
-  "without a quorum nothing is promised, reads are refused, and only a stale read answers",
+  "without a quorum, writes are not acknowledged and only stale reads succeed",
   onCluster(async (cluster) => {
     expect((await cluster.proa(["kv", "put", "a", "1"])).status).toBe(0);
     await cluster.caughtUp();
@@ -104,7 +104,7 @@ test(
 );
 
 test(
-  "a leader that loses its quorum in the middle of a write does not acknowledge it",
+  "a leader that loses its quorum during a write does not acknowledge the write",
   onCluster(async (cluster) => {
     const leader = await cluster.leader();
     await Promise.all(cluster.ids.filter((id) => id !== leader).map((id) => cluster.kill(id)));

@@ -101,7 +101,7 @@ test.skipIf(noTerminal !== null)(
 const noNamespace = missing(["unshare", "ip"], { root: true });
 
 test.skipIf(noNamespace !== null)(
-  `a command warns if the demo hides a node on the default port${leftOut(noNamespace)}`,
+  `a command warns if the demo shadows a node on the default port${leftOut(noNamespace)}`,
   () =>
     withDemo(async (demo) => {
       const printed = await shellOf(demo).ok(`unshare -n sh -c 'ip link set lo up; unset PROA_DEMO_PORT

@@ -37,7 +37,7 @@ function onNode(body: (scene: Scene) => Promise<void>): Promise<void> {
   );
 }
 
-test("--delete makes a prefix equal to an export in each format, and a bad input deletes nothing", () =>
+test("--delete synchronizes a prefix with an export in each format, and invalid input deletes nothing", () =>
   onNode(async ({ client, sh }) => {
     await sh("printf 'A: 1\\nB: two words\\n' | proa kv import --prefix app/");
     for (const path of ["a.jsonl", "a.json", "a.yaml", "a.env", "a/"]) {
@@ -62,7 +62,7 @@ test("--delete makes a prefix equal to an export in each format, and a bad input
     expect(await client.revision()).toBe(revision);
   }));
 
-test("a forgotten slash or --prefix is reported, and changes nothing", () =>
+test("a missing slash or --prefix is reported and changes nothing", () =>
   onNode(async ({ client, sh }) => {
     await client.put("apple", "1");
     const { revision } = await client.put("app/a", "1");
@@ -72,7 +72,7 @@ test("a forgotten slash or --prefix is reported, and changes nothing", () =>
     expect(await sh("proa kv revert app/ --rev 1 --prefix")).toContain("deleted 1");
   }));
 
-test("a revert keeps later changes, and names what it could not restore", () =>
+test("a revert keeps later changes and lists the keys that it could not restore", () =>
   onNode(async ({ client, sh }) => {
     await client.txn({ then: ["a/1", "a/2", "a/3"].map((put) => ({ put, value: "old" })) });
     await client.put("a/leased", "old", { ttlMs: 600_000 });
@@ -92,7 +92,7 @@ test("a revert keeps later changes, and names what it could not restore", () =>
   }));
 
 test.skipIf(noTerminal !== null)(
-  `100,000 keys come back by the printed command${leftOut(noTerminal)}`,
+  `the printed undo command restores 100,000 deleted keys${leftOut(noTerminal)}`,
   () =>
     onNode(async ({ client, sh }) => {
       for (let at = 0; at < 100_000; at += 100)

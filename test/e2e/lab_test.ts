@@ -1,4 +1,4 @@
-/** `proa lab` on the compiled executable: an experiment with processes, and what the manual says of all. */
+/** `proa lab` on the compiled executable: an experiment with real processes, and the manual's list of experiments. */
 import { expect, test } from "bun:test";
 import { spawn } from "node:child_process";
 import { mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
@@ -12,7 +12,7 @@ import { until } from "../helpers/until.ts";
 const binary = proaBinary();
 const lab = (...args: readonly string[]) => run(binary, ["lab", ...args], { env: { ...process.env, PROA_OUTPUT: "" } });
 
-test("experiments are checked by what the nodes tell", async () => {
+test("experiments are verified against the nodes' own reports", async () => {
   const { status, stdout, stderr } = await lab("run", "catch-up", "7", "--json");
   expect([status, stderr]).toEqual([0, ""]);
   expect(JSON.parse(stdout)).toMatchObject({
@@ -28,7 +28,7 @@ test("experiments are checked by what the nodes tell", async () => {
   });
 }, 60_000);
 
-test("an experiment that shows something else fails with exit 7", async () => {
+test("an experiment with an unexpected result exits with 7", async () => {
   const home = mkdtempSync(join(tmpdir(), "proa-lab-test-"));
   const child = spawn(binary, ["lab", "run", "same-answer", "--step"], {
     env: { ...process.env, PROA_OUTPUT: "", TMPDIR: home },
@@ -76,7 +76,7 @@ test("docs/guides/lab.md lists all experiments", async () => {
   }
 });
 
-test("a name that is none is refused", async () => {
+test("an unknown experiment name is rejected", async () => {
   const { status, stderr } = await lab("run", "leader-die");
   expect([status, stderr]).toEqual([
     2,

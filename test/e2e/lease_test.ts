@@ -1,11 +1,11 @@
-/** Leases as a shell script uses them, on the compiled binary: they outlive their leader, and end without anybody asking. */
+/** Leases as a shell script uses them, on the compiled binary: they survive the loss of the leader, and expire automatically. */
 import { expect, test } from "bun:test";
 import { proaBinary } from "../helpers/binary.ts";
 import { withCluster } from "./cluster.ts";
 
 proaBinary();
 
-test("a key that hangs on a lease survives the leader, and goes when its time is over", async () => {
+test("a key attached to a lease survives the loss of the leader, and is deleted on expiry", async () => {
   await withCluster(async (cluster) => {
     const run = async (...args: readonly string[]): Promise<string> => {
       const finished = await cluster.proa(args);

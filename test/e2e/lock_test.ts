@@ -1,4 +1,4 @@
-/** `proa lock` as a process before a real cluster: what its program gets and gives back, and holders that die, stop or are cut off. */
+/** `proa lock` as a process against a real cluster: the program's input and exit status, and killed, paused or partitioned holders. */
 import { expect, test } from "bun:test";
 import { spawn, spawnSync } from "node:child_process";
 import type { ChildProcess } from "node:child_process";
@@ -75,7 +75,7 @@ async function queueLength(cluster: RealCluster, name: string): Promise<number> 
 }
 
 test(
-  "a program has the lock, its token and all that a program has; its status is passed on, and the lock let go",
+  "the program runs with the lock, its token and stdio; its status is propagated and the lock released",
   onCluster(async (cluster) => {
     const { endpoints } = cluster;
     const lock = (...args: readonly string[]): Locking => new Locking(endpoints, args);
@@ -179,7 +179,7 @@ interface Holder {
 }
 
 test(
-  "a holder that dies, is stopped or is cut off leaves no program behind, and the next one has a higher token",
+  "a killed, paused or partitioned holder leaves no program running, and the next token is higher",
   onCluster(async (cluster) => {
     const [first, second] = [await Relays.before(cluster), await Relays.before(cluster)];
     const holders: readonly Holder[] = [

@@ -47,7 +47,7 @@ async function grow(cluster: RealCluster): Promise<void> {
   await cluster.caughtUp();
 }
 
-test("one node becomes three under load; a plan refuses to lose the quorum; the leader leaves and says so", async () => {
+test("a cluster grows from one node to three under load, rejects an unsafe plan and removes its leader", async () => {
   await withCluster(
     async (cluster) => {
       const load = new Load(cluster, { callers: 2, prefix: "m" });
@@ -117,7 +117,7 @@ test("one node becomes three under load; a plan refuses to lose the quorum; the 
   );
 }, 90_000);
 
-test("an observer of a new cluster learns until it is promoted", async () => {
+test("an observer of a new cluster is a learner until it is promoted", async () => {
   await withCluster(
     async (cluster) => {
       expect(await ok(cluster, "cluster", "members")).toMatch(/^3 +learner /m);
@@ -136,7 +136,7 @@ test("an observer of a new cluster learns until it is promoted", async () => {
 }, 60_000);
 
 test(
-  "three nodes take the place of three in one change, and nobody who left comes back",
+  "three nodes replace three others in one change, and removed nodes cannot rejoin",
   onCluster(async (cluster) => {
     const load = new Load(cluster, { callers: 2, prefix: "s" });
     for (const id of [4, 5, 6]) {
@@ -182,7 +182,7 @@ test(
 );
 
 test(
-  "a removal waits for a node that does not answer for a moment",
+  "a removal waits for a briefly unresponsive node",
   onCluster(async (cluster) => {
     const leader = await cluster.leader();
     const [paused = 0, leaves = 0] = cluster.ids.filter((id) => id !== leader);

@@ -1,4 +1,4 @@
-/** What Prometheus gets from real nodes: every metric that there is, in a form that its own tool takes. */
+/** Real nodes export every metric in a format that promtool accepts. */
 import { expect, test } from "bun:test";
 import { spawnSync } from "node:child_process";
 import { metrics } from "../../src/service/metrics/table.ts";
@@ -8,7 +8,7 @@ import { withCluster } from "./cluster.ts";
 
 const missing = spawnSync("promtool", ["--version"]).error !== undefined;
 
-test(`a leader tells every metric${missing ? " (not checked by promtool, which is not installed here)" : ""}`, async () => {
+test(`a leader exports every metric${missing ? " (not checked by promtool, which is not installed here)" : ""}`, async () => {
   await withCluster(async (cluster) => {
     expect((await cluster.proa(["kv", "put", "a", "1"])).status).toBe(0);
     expect((await cluster.proa(["kv", "batch"], { stdin: "put\tb\t2\n" })).status).toBe(0); // over /rpc

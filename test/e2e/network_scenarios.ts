@@ -30,39 +30,39 @@ export interface Journey {
 }
 
 const three: readonly Scenario[] = [
-  { name: "the office is handed over", run: handOver },
+  { name: "leadership is transferred", run: handOver },
   { name: "1 % of all packets is lost", run: (world) => lossy(world, 0.01) },
   { name: "10 % of all packets are lost", run: (world) => lossy(world, 0.1) },
   { name: "20 % of all packets are lost", run: (world) => lossy(world, 0.2) },
   {
-    name: "a fifth of all packets is lost and a fifth repeated, and what is answered is linearizable",
+    name: "responses are linearizable with 20 % packet loss and 20 % duplication",
     run: lossyAndRepeating,
     crawlsWith: "tcp",
   },
-  { name: "a follower is deaf to its leader", run: deafFollower },
-  { name: "the leader is mute: another one is elected", run: muteLeader },
-  { name: "the leader is deaf: it notices, and another one is elected", run: deafLeader },
+  { name: "a follower cannot receive from its leader", run: deafFollower },
+  { name: "a leader that cannot send is replaced", run: muteLeader },
+  { name: "a leader that cannot receive steps down and is replaced", run: deafLeader },
   { name: "the link of a follower flaps", run: flappingFollower },
   { name: "the link of the leader flaps", run: flappingLeader },
-  { name: "packets above 1,280 bytes vanish", run: hole, only: "udp" },
+  { name: "packets above 1,280 bytes are silently dropped", run: hole, only: "udp" },
   {
-    name: "packets above 1,280 bytes vanish, and the system tries smaller ones",
+    name: "packets above 1,280 bytes are silently dropped, and the kernel probes for a smaller MTU",
     run: probedHole,
     only: "tcp",
     crawlsWith: "tcp",
   },
-  { name: "packets above 1,280 bytes are refused, and the router says so", run: narrow, only: "tcp" },
+  { name: "the router rejects packets above 1,280 bytes with an ICMP error", run: narrow, only: "tcp" },
   { name: "a follower is behind a slow link", run: slowFollower },
 ];
 
 const five: readonly Scenario[] = [
-  { name: "each of five nodes sees two others: they elect, commit, and elect again without the leader", run: ring },
-  { name: "datagrams of the size that was configured vanish: nodes notice", run: configuredHole, only: "udp" },
+  { name: "five nodes in a ring elect a leader, commit, and replace the leader", run: ring },
+  { name: "nodes detect that datagrams of the configured size are dropped", run: configuredHole, only: "udp" },
 ];
 
 const recorded: readonly Scenario[] = [
-  { name: "old packets come again after a restart and under another leader", run: replayed },
-  { name: "a stranger sends garbage to every node", run: garbage },
+  { name: "old packets are replayed after a restart and under another leader", run: replayed },
+  { name: "an unknown peer sends garbage to every node", run: garbage },
 ];
 
 const grown: readonly Scenario[] = [{ name: "a new node installs a snapshot of 50 MB, and votes", run: grow }];

@@ -1,4 +1,4 @@
-/** `proa node`: one process on one directory, how it ends, and what it refuses. */
+/** `proa node` with one process on one directory: startup, shutdown and invalid invocations. */
 import { expect, test } from "bun:test";
 import { spawn } from "node:child_process";
 import { existsSync, readFileSync } from "node:fs";
@@ -11,7 +11,7 @@ import { until } from "../helpers/until.ts";
 
 proaBinary();
 
-test("a node alone serves; stop ends it in order, and a second stop finds nothing", async () => {
+test("a single node serves requests, stop shuts it down gracefully, and a second stop finds no node", async () => {
   await inTempDirectory(async (directory) => {
     const node = await startNode(directory);
     expect(node.log()).toMatch(
@@ -44,7 +44,7 @@ for (const [signal, status] of [
   ["SIGINT", 130],
   ["SIGTERM", 143],
 ] as const) {
-  test(`${signal} ends a node with ${status}`, async () => {
+  test(`a node exits with ${status} on ${signal}`, async () => {
     await inTempDirectory(async (directory) => {
       const node = await startNode(directory);
       process.kill(node.pid, signal);
@@ -53,7 +53,7 @@ for (const [signal, status] of [
   }, 60_000);
 }
 
-test("a paused node (SIGSTOP) ends in order, and by force", async () => {
+test("a paused node (SIGSTOP) can be stopped gracefully or by force", async () => {
   await inTempDirectory(async (directory) => {
     for (const [flags, exit] of [
       [[], 143],
@@ -67,7 +67,7 @@ test("a paused node (SIGSTOP) ends in order, and by force", async () => {
   });
 }, 60_000);
 
-test("with --exit-with-parent a node ends when its stdin does, and without it does not", async () => {
+test("a node exits when its stdin closes only with --exit-with-parent", async () => {
   await inTempDirectory(async (directory) => {
     const tied = await startNode(join(directory, "tied"), { more: ["--exit-with-parent"] });
     const free = await startNode(join(directory, "free"));
@@ -79,7 +79,7 @@ test("with --exit-with-parent a node ends when its stdin does, and without it do
   });
 }, 60_000);
 
-test("a node starts again by its directory alone; it may move to other addresses, but not among other members", async () => {
+test("a node restarts from its directory alone, and may change its addresses but not its members", async () => {
   await inTempDirectory(async (directory) => {
     const node = await startNode(directory, { more: ["--cluster", "sea"] });
     expect((await proa(["kv", "put", "a", "1", "-e", node.endpoint])).status).toBe(0);
@@ -108,7 +108,7 @@ test("a node starts again by its directory alone; it may move to other addresses
   });
 }, 60_000);
 
-test("a wrong call is refused before anything is touched", async () => {
+test("an invalid invocation is rejected before anything is modified", async () => {
   await inTempDirectory(async (directory) => {
     const data = join(directory, "n1");
     const list = "1,127.0.0.1:4001;2,127.0.0.1:4002";

@@ -1,4 +1,4 @@
-/** Nodes that were started with different server lists tell so in their logs, once, on each transport. */
+/** Nodes that were started with different server lists log the mismatch once, on each transport. */
 import { expect, test } from "bun:test";
 import { spawn } from "node:child_process";
 import { mkdtempSync, rmSync } from "node:fs";
@@ -11,7 +11,7 @@ import { until } from "../helpers/until.ts";
 const binary = proaBinary();
 
 for (const transport of ["tcp", "udp"]) {
-  test(`over ${transport}, a node of another cluster is told with both server lists and what to change`, async () => {
+  test(`over ${transport}, a node of another cluster is logged with both server lists and a fix`, async () => {
     const directory = mkdtempSync(join(tmpdir(), "proa other "));
     const places = await Promise.all(
       [1, 2, 3].map(async (id) => `${id},127.0.0.1:${await freePort()},127.0.0.1:${await freePort()}`),

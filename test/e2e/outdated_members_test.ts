@@ -7,7 +7,7 @@ import { TestCluster } from "../store/groups/cluster.ts";
 import { withCluster } from "./cluster.ts";
 
 test(
-  "a node that was down while the present leader was added finds that leader",
+  "a node that was down while the current leader was added finds that leader",
   () =>
     withCluster(async (cluster) => {
       const must = async (line: string): Promise<void> => {

@@ -9,7 +9,7 @@ import { until } from "../helpers/until.ts";
 
 proaBinary();
 
-test("it survives a cluster without a leader, and Ctrl-C ends it with the window", async () => {
+test("probe survives a leaderless cluster, and Ctrl-C stops it and reports the downtime", async () => {
   const cluster = await RealCluster.start(1);
   const options = ["--interval", "50ms", "--patience", "200ms"];
   const probe = spawn(proaBinary(), ["probe", "-e", cluster.endpoints, "-o", "jsonl", ...options]);
@@ -37,7 +37,7 @@ test("it survives a cluster without a leader, and Ctrl-C ends it with the window
   }
 }, 60_000);
 
-test("a count ends it; nothing acknowledged is exit 3", async () => {
+test("probe stops after --count puts, and exits with 3 if none was acknowledged", async () => {
   const line = "probe --count 2 --interval 1ms --patience 50ms --json -e 127.0.0.1:1";
   const end = await run(proaBinary(), line.split(" "), { env: process.env });
   expect(end.status).toBe(3);

@@ -114,7 +114,7 @@ test(
 );
 
 test(
-  "a restart keeps TLS, the cluster key and the audit log; less requires --insecure",
+  "a restart keeps TLS, the cluster key and the audit log; weakening them requires --insecure",
   withHosts(async (a, b) => {
     await a.ok(`proa cert ca && proa cert node --servers '1,${a.at};2,${b.at}' && proa cert client root`);
     writeFileSync(join(a.home, "key"), "k".repeat(64));
@@ -145,7 +145,7 @@ test(
 );
 
 test(
-  "a repair without the role root and a replacement without a space's quorum change nothing",
+  "a repair without the root role and a replacement without a space's quorum change nothing",
   withHosts(async (a, b, c) => {
     await a.start(`proa node start --init --advertise ${a.at} --cert-lifetime 7d`);
     const { stdout: findings } = await a.run("proa doctor");
@@ -174,7 +174,7 @@ test(
 );
 
 test(
-  "a distant host joins within --timeout, and is told how to correct a wrong --advertise",
+  "a high-latency host joins within --timeout, and gets a hint for a wrong --advertise",
   withHosts(async (a, b, unused) => {
     await a.start(`proa node start --init --advertise ${a.at}`);
     const portOf = ({ service }: LocalHost): number => Number(service.split(":")[1]);
@@ -196,7 +196,7 @@ test(
 const noMount = missing(["mount"], { root: true });
 
 test.skipIf(noMount !== null)(
-  `a node starts after another program has also taken the released reserve${leftOut(noMount)}`,
+  `a node starts after another program has used up the released disk reserve${leftOut(noMount)}`,
   withHosts(async (a) => {
     await a.ok("mkdir n && mount -t tmpfs -o size=60m tmpfs n");
     try {

@@ -11,7 +11,7 @@ import { withNginx } from "./nginx.ts";
 const noNginx = missing(["nginx"]);
 
 test.skipIf(noNginx !== null)(
-  `nginx: a path prefix works, watches stream, and a dropped upgrade is named${leftOut(noNginx)}`,
+  `behind nginx, a path prefix works, watches stream and a dropped upgrade is reported${leftOut(noNginx)}`,
   () =>
     withCluster(1, async (cluster) => {
       const front = `127.0.0.1:${await freePort()}`;
@@ -36,7 +36,7 @@ test.skipIf(noNginx !== null)(
 );
 
 test(
-  "commands work when a round trip takes longer than every internal time limit of a first attempt",
+  "commands work when a round trip exceeds every internal first-attempt timeout",
   () =>
     withCluster(1, async (cluster) => {
       const { port } = (await cluster.leader()).service;
@@ -74,7 +74,7 @@ test(
 );
 
 test(
-  "a lock that is lost because its token expired says so",
+  "a lock that is lost because its token expired reports the cause",
   () =>
     withCluster(1, async (cluster) => {
       await enableUsers(cluster);

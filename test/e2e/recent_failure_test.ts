@@ -34,9 +34,9 @@ test("the last live follower is not removed, and the error names the dead one", 
 
 for (const [outcome, flags, status, text] of [
   ["is rejected if the leaders cannot notice the crash in time", stableLeader, 3, "does not respond"],
-  ["waits otherwise", [], 0, "is still moving"],
+  ["waits if the leaders notice the crash", [], 0, "is still moving"],
 ] as const) {
-  test(`the move of a space to its leader and a dead node ${outcome}`, () =>
+  test(`moving a space to its leader and a dead node ${outcome}`, () =>
     withCluster(
       async (cluster) => {
         const [leader = 0, dead = 0] = await leaderFirst(cluster);

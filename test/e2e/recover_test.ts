@@ -1,4 +1,4 @@
-/** A majority is lost with its disks: the commands of docs/operating/backups.md, as they stand there, lead back to three nodes. */
+/** After a majority and its disks are lost, the exact commands in docs/operating/backups.md rebuild a three-node cluster. */
 import { expect, test } from "bun:test";
 import { readFileSync, rmSync } from "node:fs";
 import { dirname, join } from "node:path";
@@ -43,7 +43,7 @@ function type(line: string, cluster: RealCluster): Promise<Finished> {
   });
 }
 
-test("a node that is left becomes a cluster of three again, with every key that it had", async () => {
+test("a sole surviving node is recovered into a three-node cluster with all its keys", async () => {
   await withCluster(async (cluster) => {
     const load = new Load(cluster, { callers: 4, prefix: "r" });
     await until("something is acknowledged", () => Promise.resolve(load.acknowledgedCount > 50));

@@ -1,4 +1,4 @@
-/** `proa snapshot`: what was acknowledged is in a saved file, and a new cluster of it goes on where it stood. */
+/** `proa snapshot`: a saved file contains all acknowledged writes, and a restored cluster continues from that state. */
 import { expect, test } from "bun:test";
 import { readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -27,7 +27,7 @@ function restore(cluster: RealCluster, id: number, file: string, data: string): 
 }
 
 test(
-  "a snapshot saved under load makes a new cluster with every write that was acknowledged before, and its history",
+  "a snapshot saved under load restores every previously acknowledged write and its history",
   onCluster(async (cluster) => {
     const file = join(cluster.directory, "saved");
     for (const value of ["1", "2", "3"]) await cluster.proa(["kv", "put", "counter", value]);
@@ -73,7 +73,7 @@ test(
 );
 
 test(
-  "damage anywhere in a file is found, and nothing is made of it",
+  "corruption anywhere in a snapshot file is detected, and nothing is restored",
   onCluster(async (cluster) => {
     const [file, data] = [join(cluster.directory, "saved"), join(cluster.directory, "restored")];
     for (const key of ["a", "b", "c"]) await cluster.proa(["kv", "put", key, key.repeat(1000)]);
@@ -103,7 +103,7 @@ test(
 );
 
 test(
-  "the nodes of the old cluster refuse one that was restored",
+  "the nodes of the old cluster reject a restored node",
   onCluster(async (cluster) => {
     const file = join(cluster.directory, "saved");
     expect((await cluster.proa(["kv", "put", "a", "1"])).status).toBe(0);

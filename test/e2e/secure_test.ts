@@ -1,4 +1,4 @@
-/** Clusters that speak TLS, as the manual says to make them; test/long/tls_change_test.ts has one that changes to it. */
+/** TLS clusters, set up as the manual describes. test/long/tls_change_test.ts covers the migration to TLS. */
 import { expect, test } from "bun:test";
 import { readFileSync } from "node:fs";
 import { dirname, join } from "node:path";
@@ -25,7 +25,7 @@ function environment(): Record<string, string | undefined> {
   };
 }
 
-test("a secure demo takes one command, and all others find its certificates", async () => {
+test("one command starts a secure demo, and other commands find its certificates", async () => {
   await withDemo(async (demo) => {
     const up = await demo.proa("demo up --secure --nodes 1");
     expect([up.status, up.stdout.split("\n")[0]]).toEqual([0, "demo: one node with TLS, node 1 leads"]);
@@ -48,7 +48,7 @@ function commandsUnder(title: string): readonly string[] {
     .map((line) => line.replace(/ +# .*$/, ""));
 }
 
-test("the manual makes a secure cluster of three nodes in five commands", async () => {
+test("the five commands in the manual create a secure three-node cluster", async () => {
   const ports = await freePorts(6);
   const places = (text: string): string =>
     text

@@ -1,4 +1,4 @@
-/** A node under a service manager: what it reports, and how it ends while clients write. */
+/** A node under a service manager: status notifications, and shutdown while clients write. */
 import { join } from "node:path";
 import { expect, test } from "bun:test";
 import { programOfNode } from "../helpers/binary.ts";
@@ -10,7 +10,7 @@ import { RealCluster, stableLeader } from "./cluster.ts";
 programOfNode(1);
 
 test.skipIf(process.platform !== "linux")(
-  "a node reports that it is ready, alive and stopping, and SIGTERM loses no request of a leader",
+  "a node reports ready, alive and stopping, and a leader loses no request on SIGTERM",
   async () => {
     await inTempDirectory(async (directory) => {
       const path = join(directory, "notify");

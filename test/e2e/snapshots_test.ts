@@ -1,4 +1,4 @@
-/** Snapshots of real processes: a node that was away gets one while writes go on, and nothing acknowledged is lost. */
+/** Snapshots with real processes: a node that was down receives a snapshot under writes, and no acknowledged write is lost. */
 import { expect, test } from "bun:test";
 import { readdirSync } from "node:fs";
 import { join } from "node:path";
@@ -11,7 +11,7 @@ proaBinary();
 
 const flags = ["--snapshot-entries", "30", "--snapshot-size", "32KiB"];
 
-test("S1 to S5: a follower that was killed catches up by a snapshot while writes go on, and so do all after a restart", async () => {
+test("S1 to S5: a killed follower catches up from a snapshot under writes, and all nodes recover on restart", async () => {
   await withCluster(
     async (cluster) => {
       const leader = await cluster.leader();

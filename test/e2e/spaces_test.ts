@@ -1,4 +1,4 @@
-/** Spaces on real nodes: they outlive the node that leads them, and go on in the cluster that a backup makes. */
+/** Spaces on real nodes: they survive the loss of their leader, and are restored from a backup. */
 import { expect, test } from "bun:test";
 import { renameSync } from "node:fs";
 import { join } from "node:path";
@@ -9,7 +9,7 @@ proaBinary();
 const onCluster = shareCluster();
 
 test(
-  "each space elects by itself, and a backup of all makes a cluster with all",
+  "each space elects its own leader, and a full backup restores all spaces",
   onCluster(async (cluster) => {
     const out = async (...args: readonly string[]): Promise<string> => {
       const { status, stdout, stderr } = await cluster.proa(args);

@@ -1,4 +1,4 @@
-/** Every verb in a shell, and every route by curl: what they print, and how they end. */
+/** The output and exit status of every subcommand in a shell, and of every route through curl. */
 import { expect, test } from "bun:test";
 import { dirname, join } from "node:path";
 import process from "node:process";
@@ -37,10 +37,10 @@ async function played(name: string, nodes: number): Promise<readonly string[]> {
   return found;
 }
 
-test("every verb does what test/e2e/verbs.txt says", async () => {
+test("every subcommand behaves as recorded in test/e2e/verbs.txt", async () => {
   expect(await played("verbs.txt", 3)).toEqual([]);
 }, 240_000);
 
-test("every route answers as test/e2e/routes.txt says", async () => {
+test("every route responds as recorded in test/e2e/routes.txt", async () => {
   expect(await played("routes.txt", 3)).toEqual([]);
 }, 240_000);

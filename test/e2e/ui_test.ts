@@ -28,7 +28,7 @@ test.skipIf(browserIsMissing !== null)(
   180_000,
 );
 
-test("programs get no page at /, and nobody gives orders without the secret", async () => {
+test("only browsers get the page at /, and demo commands require the secret", async () => {
   await withDemo(async (demo) => {
     await demo.proa("demo up --nodes 1");
     const { url } = await demo.json("ui --print");

@@ -11,7 +11,7 @@ const onCluster = shareCluster();
 const mebibyte = 1024 * 1024;
 
 test(
-  "conditions, deletes and their exit codes",
+  "conditional writes and deletes return the correct exit codes",
   onCluster(async (cluster) => {
     const proa = cluster.proa.bind(cluster);
     expect(await proa(["kv", "put", "a", "1", "--if-absent"])).toMatchObject({ status: 0, stdout: "ok rev=2\n" });
@@ -33,7 +33,7 @@ test(
 );
 
 test(
-  "a value of one mebibyte comes back as it was, and one byte more is refused with the limit",
+  "a value of one mebibyte round-trips, and one more byte is rejected with the limit",
   onCluster(async (cluster) => {
     const value = Uint8Array.from({ length: mebibyte }, (_, i) => (i * 7 + (i >> 8)) & 0xff);
     const file = join(cluster.directory, "value");
@@ -64,7 +64,7 @@ test(
 );
 
 test(
-  "keys of any bytes are kept apart and sorted by their bytes",
+  "binary keys stay distinct and sort in byte order",
   onCluster(async (cluster) => {
     await cluster.proa(["kv", "del", "--prefix", ""]);
     const texts = [

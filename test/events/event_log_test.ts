@@ -16,7 +16,7 @@ const stored = (last: number): EventContent => ({
   facts: { first: last, last, entryTerm: 5 },
 });
 
-test("events are read in order, by kind, and page by page", () => {
+test("events can be read in order, filtered by kind and paginated", () => {
   const { log } = newLog();
   log.addAll([sampleOf("elected"), stored(7), sampleOf("noop-appended"), stored(8)]);
   const read = (after: number, max: number, wanted = everything): readonly (string | number)[] => {
@@ -30,7 +30,7 @@ test("events are read in order, by kind, and page by page", () => {
   expect(log.placeBefore(2, everything)).toBe(2);
 });
 
-test("load pushes no election out, and is told as one event a second", () => {
+test("load does not evict election events, and is summarized as one event per second", () => {
   const { log, clock } = newLog();
   const store = (count: number, from: number): void => {
     for (let index = from; index < from + count; index++) log.add(stored(index));
@@ -59,7 +59,7 @@ test("load pushes no election out, and is told as one event a second", () => {
   expect(later).toHaveLength(170);
 });
 
-test("a listener hears each event until it stops", () => {
+test("a listener receives each event until it unsubscribes", () => {
   const { log } = newLog();
   const heard: string[] = [];
   const stop = log.onEvent(({ kind }) => heard.push(kind));

@@ -38,7 +38,7 @@ const sentences: Readonly<Record<string, string>> = {
   stopping: "stops",
 };
 
-test("every kind of event is a sentence about its node", () => {
+test("every event kind is rendered as a sentence about its node", () => {
   expect(Object.fromEntries(samples.map((event) => [event.kind, textOf(event)]))).toEqual(sentences);
   expect(Object.keys(sentences)).toHaveLength(allKinds.length);
 });

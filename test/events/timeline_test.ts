@@ -27,7 +27,7 @@ function placesOf(events: readonly ReceivedEvent[]): ReadonlyMap<string, number>
   return new Map(events.map(({ json, number }, at) => [nameOf({ ...json, number }), at]));
 }
 
-test("what counts as a cause happened before its effect", () => {
+test("every inferred cause happened before its effect", () => {
   let pairs = 0;
   const wrong: string[] = [];
   for (const seed of [1, 2]) {
@@ -46,7 +46,7 @@ test("what counts as a cause happened before its effect", () => {
   expect(pairs).toBeGreaterThan(100);
 }, 60_000);
 
-test("no effect stands before its cause, and each node keeps its order, whatever the clocks say", () => {
+test("causal order and per-node order are preserved despite clock skew", () => {
   const random = seededRandom(7);
   const wrong: string[] = [];
   for (const seed of [4, 5]) {
@@ -71,7 +71,7 @@ test("no effect stands before its cause, and each node keeps its order, whatever
   expect(wrong).toEqual([]);
 }, 60_000);
 
-test("with right clocks the order is that of time", () => {
+test("with accurate clocks, events are ordered by time", () => {
   const timeline = new Timeline();
   const [first, second, third] = samples;
   if (first === undefined || second === undefined || third === undefined) throw new Error("there are no samples");
@@ -81,7 +81,7 @@ test("with right clocks the order is that of time", () => {
   expect(timeline.take().map(({ json }) => json.node)).toEqual([1, 2, 1]);
 });
 
-test("an event that is not due waits, unless one that is due follows from it", () => {
+test("an event is held until it is due, unless a due event depends on it", () => {
   const ask = samples.find(({ kind }) => kind === "votes-asked");
   const vote = samples.find(({ kind }) => kind === "vote-granted");
   if (ask === undefined || vote === undefined) throw new Error("there are no samples");
@@ -95,7 +95,7 @@ test("an event that is not due waits, unless one that is due follows from it", (
   expect(timeline.take()).toEqual([later]);
 });
 
-test("events of a newer program keep their sentence, and what is no event is none", () => {
+test("events from a newer version keep their text, and malformed events parse as null", () => {
   const [sample] = samples;
   if (sample === undefined) throw new Error("there are no samples");
   const json = eventJson(sample);

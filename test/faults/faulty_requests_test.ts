@@ -1,4 +1,4 @@
-/** Requests between service ports over broken links: what is told when, and that nothing is sent or answered twice. */
+/** Requests between service ports over faulty links: outcomes and their timing, with no duplicate request or response. */
 import { expect, test } from "bun:test";
 import type { RpcOutcome } from "../../src/client/rpc/connection.ts";
 import { FaultyRequests } from "../../src/faults/faulty_requests.ts";
@@ -57,7 +57,7 @@ class Asking {
   }
 }
 
-test("without a fault a request goes straight through", () => {
+test("without a fault, a request passes through unchanged", () => {
   const asking = new Asking();
   asking.ask(1000);
   expect([asking.outcomes, asking.sent]).toEqual([["done at 0"], [1000]]);
@@ -65,7 +65,7 @@ test("without a fault a request goes straight through", () => {
   expect(asking.outcomes.length).toBe(1);
 });
 
-test("a cut in either direction leaves no connection: nothing is sent", () => {
+test("a cut in either direction prevents the request from being sent", () => {
   for (const direction of both) {
     const asking = new Asking();
     asking.trouble([direction], { cut: true });
@@ -74,7 +74,7 @@ test("a cut in either direction leaves no connection: nothing is sent", () => {
   }
 });
 
-test("a cut before the answer leaves the outcome open", () => {
+test("a cut before the response leaves the outcome unknown", () => {
   const asking = new Asking();
   asking.ask(1000, { answersAtOnce: false });
   asking.pass(10);
@@ -83,7 +83,7 @@ test("a cut before the answer leaves the outcome open", () => {
   expect(asking.outcomes).toEqual(["lost at 10"]);
 });
 
-test("a delay counts twice, and shortens the time that the other node has", () => {
+test("a delay applies in both directions and shortens the remote node's timeout", () => {
   const asking = new Asking();
   asking.trouble(both, { delayMs: 50 });
   asking.ask(1000);
@@ -91,7 +91,7 @@ test("a delay counts twice, and shortens the time that the other node has", () =
   expect([asking.outcomes, asking.sent]).toEqual([["done at 100"], [950]]);
 });
 
-test("a delay beyond the time of a request ends it in time: unsent before it arrived, else open", () => {
+test("a request delayed past its deadline times out as unsent before arrival, and as unknown after", () => {
   const asking = new Asking();
   asking.trouble(both, { delayMs: 80 });
   asking.ask(50);
@@ -100,7 +100,7 @@ test("a delay beyond the time of a request ends it in time: unsent before it arr
   expect([asking.outcomes, asking.sent]).toEqual([["notSent at 50", "lost at 100"], [20]]);
 });
 
-test("what is lost is sent again, later", () => {
+test("dropped packets are retransmitted after a delay", () => {
   const asking = new Asking();
   asking.trouble(both, { drop: 0.5 });
   for (let count = 0; count < 20; count++) asking.ask(60_000);
@@ -110,7 +110,7 @@ test("what is lost is sent again, later", () => {
   expect(asking.outcomes.at(-1)).not.toBe("done at 0");
 });
 
-test("a question by fetch is refused, or its answer lost, as on a real network", async () => {
+test("a fetch over a cut link is refused or loses its response, as on a real network", async () => {
   const asking = new Asking();
   expect(await asking.requests.ask(2, () => Promise.resolve("yes"))).toBe("yes");
   asking.trouble(both, { cut: true });

@@ -1,4 +1,4 @@
-/** The transport whose links can be broken: what arrives, when, in which order, and that no fault touches another link. */
+/** The fault-injecting transport: delivery, timing, ordering, and the isolation of faults between links. */
 import { expect, test } from "bun:test";
 import { FaultyTransport } from "../../src/faults/faulty_transport.ts";
 import { LinkFaults, type Direction, type Trouble, withTrouble } from "../../src/faults/link_faults.ts";
@@ -59,7 +59,7 @@ function open({ isOrdered = true, seed = 1 } = {}): World {
   };
 }
 
-test("a cut holds in its direction, for its link, until it is healed, and is counted", () => {
+test("a cut affects only its link and direction until healed, and drops are counted", () => {
   const { arrived, send, trouble, heal, sender } = open();
   trouble([there], { cut: true });
   send(2, 1);
@@ -74,7 +74,7 @@ test("a cut holds in its direction, for its link, until it is healed, and is cou
   expect(arrived.map(({ round }) => round)).toEqual([2, 3, 4]);
 });
 
-test("a cut holds at the receiver, too: the sender may not know of it yet", () => {
+test("the receiver also enforces a cut, since the sender may not know of it yet", () => {
   const clock = new VirtualClock();
   const network = new MemoryNetwork({ random: seededRandom(1), clusterId, encode: false });
   const faults = new LinkFaults();
@@ -96,7 +96,7 @@ test("a cut holds at the receiver, too: the sender may not know of it yet", () =
   expect(receiver.counters.messagesDropped).toBe(1);
 });
 
-test("a delay holds up its link alone, and jitter keeps the order of a stream", () => {
+test("a delay affects only its link, and jitter preserves the order of a stream", () => {
   const { arrived, send, pass, trouble } = open();
   trouble([there], { delayMs: 50, jitterMs: 20 });
   for (let round = 1; round <= 40; round++) {
@@ -114,7 +114,7 @@ test("a delay holds up its link alone, and jitter keeps the order of a stream", 
   expect(new Set(delays).size).toBeGreaterThan(5);
 });
 
-test("without an order, jitter lets messages overtake each other", () => {
+test("on an unordered transport, jitter reorders messages", () => {
   const { arrived, send, pass, trouble } = open({ isOrdered: false });
   trouble([there], { delayMs: 50, jitterMs: 40 });
   send(2, ...Array.from({ length: 40 }, (_, at) => at + 1));
@@ -124,7 +124,7 @@ test("without an order, jitter lets messages overtake each other", () => {
   expect(rounds).not.toEqual(rounds.toSorted((a, b) => a - b));
 });
 
-test("what is under way when a link is healed arrives at once, and nothing overtakes it; a cut loses it", () => {
+test("healing a link delivers in-flight messages immediately and in order, and a cut drops them", () => {
   const { arrived, send, pass, trouble, heal } = open();
   trouble([there], { delayMs: 10_000 });
   send(2, 1, 2);
@@ -142,7 +142,7 @@ test("what is under way when a link is healed arrives at once, and nothing overt
   expect(arrived.length).toBe(3);
 });
 
-test("the share that is lost is the one that was asked for, and follows from the seed", () => {
+test("the loss rate matches the configured rate and is deterministic for a seed", () => {
   const lost = (seed: number): readonly number[] => {
     const { arrived, send, trouble } = open({ seed });
     trouble([there], { drop: 0.2 });

@@ -66,7 +66,7 @@ test(
 );
 
 test(
-  "client certificates with empty or damaged fields cause no internal error",
+  "client certificates with empty or corrupt fields cause no internal error",
   () =>
     inTempDirectory(async (directory) => {
       const authority = await TestAuthority.make();

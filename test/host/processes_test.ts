@@ -1,4 +1,4 @@
-/** Processes by their ids, and nodes by their directories. */
+/** Looking up processes by pid, and nodes by data directory. */
 import { expect, test } from "bun:test";
 import { spawn } from "node:child_process";
 import { once } from "node:events";
@@ -14,7 +14,7 @@ import { inTempDirectory } from "../helpers/temp_directory.ts";
 
 const soon = (): number => performance.now() + 10_000;
 
-test("a process runs until it has ended", async () => {
+test("a process counts as running until it exits", async () => {
   const child = spawn("sleep", ["60"], { stdio: "ignore" });
   await once(child, "spawn");
   const pid = child.pid ?? 0;
@@ -37,7 +37,7 @@ test.skipIf(process.platform !== "linux")("a zombie process does not count as ru
   await once(parent, "exit");
 });
 
-test("node.json counts only while its process runs and the directory is locked", async () => {
+test("node.json is valid only while its process runs and the directory is locked", async () => {
   await inTempDirectory((directory) => {
     const runtime = { openSqlite };
     const file = { pid: process.pid, id: 1, service: "h:1", replicate: "h:2", startedAt: "x" };
@@ -54,7 +54,7 @@ test("node.json counts only while its process runs and the directory is locked",
   });
 });
 
-test("a child appends to its log, and its end is known", async () => {
+test("a child process appends to its log, and its exit status is recorded", async () => {
   await inTempDirectory(async (directory) => {
     const log = `${directory}/log`;
     const good = await spawnNode({ command: ["sh", "-c", "echo out; echo err >&2"], log, attached: false });

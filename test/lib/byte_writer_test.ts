@@ -1,10 +1,10 @@
-/** What is written stands where it was written, however often the buffer grows. */
+/** Written bytes keep their offsets when the buffer grows. */
 import { expect, test } from "bun:test";
 import { ByteReader } from "../../src/lib/byte_reader.ts";
 import { ByteWriter } from "../../src/lib/byte_writer.ts";
 import { seededRandom } from "../../src/lib/random.ts";
 
-test("a part that is copied is the same as a view that is written", () => {
+test("copying a byte range is equivalent to writing a view of it", () => {
   const random = seededRandom(1);
   for (let round = 0; round < 200; round++) {
     const [copied, viewed] = [new ByteWriter(1), new ByteWriter(1)];
@@ -22,7 +22,7 @@ test("a part that is copied is the same as a view that is written", () => {
   }
 });
 
-test("integers of every length are big-endian, and read as they were written", () => {
+test("integers of every width are big-endian and round-trip", () => {
   for (const [kind, bytes, bitsMax] of [
     ["u16", 2, 16],
     ["u32", 4, 32],

@@ -3,7 +3,7 @@ import { expect, test } from "bun:test";
 import { DeadlineHeap, type Due } from "../../src/lib/deadline_heap.ts";
 import { seededRandom } from "../../src/lib/random.ts";
 
-test("whatever is added, moved and deleted, the first is due first", () => {
+test("the earliest deadline stays on top under random adds, moves and deletes", () => {
   const random = seededRandom(1);
   const heap = new DeadlineHeap<Due>();
   let items: Due[] = [];

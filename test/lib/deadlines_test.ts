@@ -1,4 +1,4 @@
-/** Many deadlines on one timer, on a clock that stands still. */
+/** Many deadlines on one timer, with a virtual clock. */
 import { expect, test } from "bun:test";
 import { Deadlines } from "../../src/lib/deadlines.ts";
 import { VirtualClock } from "../helpers/virtual_clock.ts";
@@ -31,7 +31,7 @@ test("each waiter expires at its deadline, unless it was removed", () => {
   expect(expired).toContain("past@1099");
 });
 
-test("what one end removes does not expire, and what it adds does", () => {
+test("an expiry callback can remove and add deadlines", () => {
   const clock = new VirtualClock();
   const expired: string[] = [];
   const second = { name: "second", deadline: 10 };

@@ -2,12 +2,12 @@
 import { expect, test } from "bun:test";
 import { durationBounds, Durations } from "../../src/lib/duration_histogram.ts";
 
-test("the bounds double, from 125 µs to 8 s", () => {
+test("the bucket bounds double from 125 µs to 8 s", () => {
   expect(durationBounds.slice(0, 5)).toEqual([0.000125, 0.00025, 0.0005, 0.001, 0.002]);
   expect(durationBounds.at(-1)).toBe(8.192);
 });
 
-test("a duration counts from the first bound on that it does not exceed", () => {
+test("a duration falls into the first bucket whose bound it does not exceed", () => {
   for (const [at, bound] of durationBounds.entries()) {
     const exact = new Durations();
     exact.record(bound * 1000);
@@ -18,7 +18,7 @@ test("a duration counts from the first bound on that it does not exceed", () => 
   }
 });
 
-test("counts every duration and adds them up in seconds", () => {
+test("counts every duration and sums them in seconds", () => {
   const durations = new Durations();
   for (const ms of [0, 0.05, 0.3, 3, 1e9, 2 ** 29 + 0.125, -1]) durations.record(ms);
   const counts = durations.cumulative();

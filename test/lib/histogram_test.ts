@@ -1,4 +1,4 @@
-/** Histograms of durations: what percentiles promise, whatever is recorded. */
+/** Duration histograms: the accuracy of percentiles for any input. */
 import { expect, test } from "bun:test";
 import { Histogram } from "../../src/lib/histogram.ts";
 import { seededRandom } from "../../src/lib/random.ts";
@@ -24,7 +24,7 @@ test("a percentile is never too low, and at most 1.6 % too high", () => {
   }
 });
 
-test("many at once, fractions, and what no duration can be", () => {
+test("handles repeat counts, fractions and out-of-range values", () => {
   const histogram = new Histogram();
   histogram.record(10.4, 3);
   histogram.record(-5);

@@ -1,4 +1,4 @@
-/** Lines of the log: for people, and as JSON. */
+/** Log lines as text and as JSON. */
 import { expect, test } from "bun:test";
 import { jsonLogger, lineLogger, type Logger } from "../../src/lib/logger.ts";
 
@@ -11,11 +11,11 @@ function logged(make: (options: Parameters<typeof lineLogger>[0]) => Logger): re
   return lines;
 }
 
-test("an event is one line for people", () => {
+test("the text logger writes one line per event", () => {
   expect(logged(lineLogger)).toEqual(['warn|now warn  cut "off" peer=2 reason="no\\nroute" level=null\n']);
 });
 
-test("an event is one JSON object for programs, in which no fact hides what stands in all of them", () => {
+test("the JSON logger writes one object per event, and no field shadows a standard field", () => {
   expect(logged((options) => jsonLogger({ ...options, always: { node: 1 } }))).toEqual([
     'warn|{"time":"now","level":"warn","message":"cut \\"off\\"","node":1,"peer":2,"reason":"no\\nroute","level_":null}\n',
   ]);

@@ -3,20 +3,20 @@ import { Scratch } from "../../src/lib/scratch.ts";
 
 const source = Uint8Array.from({ length: 5000 }, (_, i) => i * 7);
 
-describe("a scratch", () => {
+describe("a scratch buffer", () => {
   for (const [what, length] of [
-    ["nothing", 0],
+    ["an empty range", 0],
     ["a few bytes", 5],
-    ["as many as are copied", 1024],
-    ["more than are copied", 1025],
+    ["a range at the copy limit", 1024],
+    ["a range above the copy limit", 1025],
   ] as const) {
-    test(`shows ${what} as an array of just that length`, () => {
+    test(`returns ${what} as an array of exactly that length`, () => {
       const scratch = new Scratch();
       expect(scratch.bytes(source, 30, 30 + length)).toEqual(source.slice(30, 30 + length));
     });
   }
 
-  test("shows the same array again for the same length, and leaves the source alone", () => {
+  test("reuses the same array for the same length and does not modify the source", () => {
     const scratch = new Scratch();
     const before = source.slice();
     const first = scratch.bytes(source, 0, 100);

@@ -1,4 +1,4 @@
-/** How texts of other systems are recognised, decoded and refused. */
+/** Detection, decoding and rejection of text encodings. */
 import { describe, expect, test } from "bun:test";
 import { decodeText, linesOf, otherFormOf, textFormOf } from "../../src/lib/text_encoding.ts";
 
@@ -9,21 +9,21 @@ function utf16(text: string, order: "le" | "be"): Uint8Array {
   return order === "le" ? bytes : new Uint8Array(Buffer.from(bytes).swap16());
 }
 
-describe("one text", () => {
+describe("text decoding", () => {
   const text = 'ключ;Köln\r\n{"a":1} 日本 😀\r\n';
   for (const [form, bytes] of [
     ["UTF-8", utf8.encode(text)],
-    ["UTF-8 with a mark", utf8.encode(`\uFEFF${text}`)],
-    ["UTF-16, little end first, with a mark", utf16(`\uFEFF${text}`, "le")],
-    ["UTF-16, big end first, with a mark", utf16(`\uFEFF${text}`, "be")],
+    ["UTF-8 with a BOM", utf8.encode(`\uFEFF${text}`)],
+    ["UTF-16LE with a BOM", utf16(`\uFEFF${text}`, "le")],
+    ["UTF-16BE with a BOM", utf16(`\uFEFF${text}`, "be")],
   ] as const) {
-    test(`in ${form}`, () => {
+    test(`decodes ${form}`, () => {
       expect(decodeText(bytes)).toEqual({ ok: true, text });
     });
   }
 });
 
-test("UTF-16 without a mark is known by its zeros", () => {
+test("UTF-16 without a BOM is detected by its zero bytes", () => {
   for (const text of ['{"key":"Köln"}', "if missing lock\n", "ключ;значение\nимя;Анна\n", "ab"]) {
     for (const order of ["le", "be"] as const) {
       expect([text, order, textFormOf(utf16(text, order)).encoding]).toEqual([text, order, `utf-16${order}`]);
@@ -35,14 +35,14 @@ test("UTF-16 without a mark is known by its zeros", () => {
   }
 });
 
-test("what is no UTF-8 is refused with its line", () => {
+test("invalid UTF-8 is rejected with its line number", () => {
   const refused = decodeText(Buffer.from("one\ntwo\ncaf\xe9\nfour", "latin1"));
   expect(refused).toMatchObject({ ok: false });
   expect(JSON.stringify(refused)).toContain("line 3 is not UTF-8, but probably in a code page such as Windows-1252");
   expect(decodeText(utf16("\uFEFFa\ud800b", "le"))).toMatchObject({ ok: false });
 });
 
-test("archives are called by their name", () => {
+test("archives and other binary formats are identified by name", () => {
   expect(otherFormOf(Uint8Array.of(0x1f, 0x8b, 8))).toContain("gzip");
   expect(otherFormOf(Uint8Array.of(0x28, 0xb5, 0x2f, 0xfd))).toContain("zstd");
   expect(otherFormOf(Uint8Array.of(0x50, 0x4b, 3, 4))).toContain("workbook");
@@ -54,7 +54,7 @@ test("archives are called by their name", () => {
   expect(otherFormOf(utf8.encode("PKI"))).toBe(null);
 });
 
-test("lines end in the way of any system", () => {
+test("the line endings of all platforms are recognized", () => {
   for (const end of ["\n", "\r\n", "\r"]) expect(linesOf(`a${end}b${end}`)).toEqual(["a", "b", ""]);
   expect(linesOf("a\r\nb\nc\rd")).toEqual(["a", "b", "c\rd"]);
 });

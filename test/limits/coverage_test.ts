@@ -3,7 +3,7 @@ import { expect, test } from "bun:test";
 import { callNames } from "../conformance/call_names.ts";
 import { suites } from "./suites.ts";
 
-test("every call has a largest request, and every such request names a call", () => {
+test("every call has a maximum-size test request, and every such request belongs to a call", () => {
   const rows = Object.values(suites).flatMap(({ table }) => Object.entries(table));
   const covered = new Set(rows.filter(([, cases]) => cases.length > 0).map(([call]) => call));
   expect([...covered].sort()).toEqual([...callNames].sort());

@@ -63,7 +63,7 @@ function alterLog(directory: string, from: string, to: string): void {
 }
 
 test(
-  "a replica that differs in an idle space stays out of service until it is repaired",
+  "a diverged replica in an idle space stays out of service until it is repaired",
   () =>
     withCluster(async (cluster) => {
       const get = (query = ""): Promise<Response> => fetch(`http://${cluster.endpoint(3)}/v1/spaces/app/kv/k${query}`);
@@ -93,7 +93,7 @@ test(
 );
 
 test(
-  "a rolled-back disk is named and repaired, and a clone is named",
+  "a rolled-back disk is detected and repaired, and a cloned disk is detected",
   () =>
     withCluster(async (cluster) => {
       const leader = await cluster.leader();
@@ -138,7 +138,7 @@ test(
 const noUnshare = missing(["unshare"], { root: true });
 
 test.skipIf(noUnshare !== null)(
-  `repair signals no unrelated process that has the pid of the node${leftOut(noUnshare)}`,
+  `repair does not signal an unrelated process that has the node's pid${leftOut(noUnshare)}`,
   () =>
     withCluster(async (cluster) => {
       // In this namespace the node is invisible, and the pid that it recorded as PID 1 of a container is the shell's.

@@ -1,4 +1,4 @@
-/** Rule P13 with real processes: a node that lost its data directory gives nobody a majority, stops, and is replaced by another. */
+/** Rule P13 with real processes: a node that lost its data directory never counts toward a majority, stops, and is replaced. */
 import { expect, test } from "bun:test";
 import { spawn } from "node:child_process";
 import { once } from "node:events";
@@ -65,7 +65,7 @@ test("P13 a follower on an empty directory stops with exit 9, and is replaced un
   });
 }, 60_000);
 
-test("P13 the leader is dead when a wiped follower comes back: the other one does not count it, and nothing is lost", async () => {
+test("P13 a wiped follower that returns while the leader is down is not counted, and no write is lost", async () => {
   await withCluster(async (cluster) => {
     await cluster.caughtUp();
     const leader = await cluster.leader();

@@ -13,7 +13,7 @@ async function putsThrough(cluster: RealCluster, key: string): Promise<void> {
   expect([key, status, stderr]).toEqual([key, 0, ""]);
 }
 
-test("a leader that hears no other node steps down although all hear it; nothing acknowledged is lost", async () => {
+test("a leader that can send but not receive steps down, and no acknowledged write is lost", async () => {
   await withLinks(
     async (cluster, links) => {
       const to = await cluster.leader();
@@ -38,7 +38,7 @@ test("a leader that hears no other node steps down although all hear it; nothing
   );
 }, 60_000);
 
-test("each of five nodes sees two others: they serve, and elect again without the leader", async () => {
+test("five nodes in a ring topology serve requests and elect a new leader after a crash", async () => {
   await withLinks(
     async (cluster, links) => {
       const ring = cluster.ids.flatMap((from) =>

@@ -1,4 +1,4 @@
-/** scripts/build.ts on a program of a few lines: when it compiles, what the executable knows, and what it must not obey. */
+/** scripts/build.ts on a small program: when it recompiles, the embedded version, and the external settings that the executable ignores. */
 import { expect, test } from "bun:test";
 import * as fs from "node:fs";
 import { tmpdir } from "node:os";
@@ -61,7 +61,7 @@ async function saidBy(home: string, options: RunOptions = {}): Promise<unknown> 
 const silent = { version: "9.8.7", probe: null };
 
 test(
-  "the executable is compiled once, whoever asks, and again when a source or the revision changed",
+  "concurrent builds compile the executable once, and a source or revision change rebuilds it",
   () =>
     inSources(async (home, build) => {
       const together: readonly Finished[] = await Promise.all([build(), build(), build()]);
@@ -94,7 +94,7 @@ test(
 );
 
 test(
-  "the one file for Deno is built beside the executable, knows its version, and can be started by its name",
+  "the Deno bundle is built next to the executable, reports its version and is directly executable",
   () =>
     inSources(async (home, build) => {
       const together: readonly Finished[] = await Promise.all([build("module"), build("module")]);
@@ -112,7 +112,7 @@ test(
 );
 
 test(
-  "the executable loads no code or settings from outside, and a failed build keeps it",
+  "the executable loads no external code or settings, and survives a failed build",
   () =>
     inSources(async (home, build) => {
       await build();

@@ -1,11 +1,11 @@
-/** Machines that are late and otherwise whole keep their leader (rules E5 and E7): the fault "busy" alone must cost hardly an election. */
+/** Slow but otherwise healthy machines keep their leader (rules E5 and E7): the fault "busy" alone must cause almost no elections. */
 import { expect, test } from "bun:test";
 import { runSeed } from "../../src/sim/mod.ts";
 
 /** Each run ends with a handover, and has a first election. */
 const electionsLeast = 2;
 
-test("machines that are busy for a hundred election timeouts keep their leader, or lose it once or twice", () => {
+test("machines that are busy for a hundred election timeouts change their leader at most twice", () => {
   // With an election timeout that knows no lateness these had 9 to 18 elections.
   for (const seed of [3, 13, 22, 23]) {
     const { failure, elections, requests } = runSeed(seed, {

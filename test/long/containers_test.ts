@@ -1,4 +1,4 @@
-/** Nodes that listen where nobody reaches them: on networks of their own behind a router, and in containers made of the image. */
+/** Nodes whose listen and advertised addresses differ: on separate networks behind a router, and in containers built from the image. */
 import { cpSync, mkdirSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
@@ -24,7 +24,7 @@ const networkReason = obstacle();
 
 for (const kind of ["tcp", "udp"]) {
   test.skipIf(networkReason !== null)(
-    `nodes that listen on 0.0.0.0 and are reached by other addresses make a cluster over ${kind}${leftOut(networkReason)}`,
+    `nodes that listen on 0.0.0.0 and advertise other addresses form a cluster over ${kind}${leftOut(networkReason)}`,
     () => expectCluster([kind]),
     120_000,
   );
@@ -33,7 +33,7 @@ for (const kind of ["tcp", "udp"]) {
 const imageReason = networkReason ?? missing(["skopeo", "umoci"], { root: true });
 
 test.skipIf(imageReason !== null)(
-  `the image is one for skopeo and umoci, and three containers of it make a cluster${leftOut(imageReason)}`,
+  `skopeo and umoci accept the image, and three containers form a cluster${leftOut(imageReason)}`,
   () =>
     inTempDirectory(async (directory) => {
       const image = join(directory, "image");

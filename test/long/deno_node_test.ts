@@ -1,4 +1,4 @@
-/** Deno in place of the executable: as one node of three, and as everything, in the one file that is built for it. */
+/** Deno in place of the executable: as one node of three, and as both node and client from the single-file bundle. */
 import { expect, test } from "bun:test";
 import { denoProgram, hasDeno, moduleProgram, proaBinary } from "../helpers/binary.ts";
 import { run } from "../helpers/run.ts";
@@ -33,7 +33,7 @@ for (const transport of ["tcp", "udp"] as const) {
 }
 
 test.skipIf(!hasDeno)(
-  "dist/proa.mjs is a node and its client, and starts itself again",
+  "dist/proa.mjs works as both node and client, and can spawn itself",
   async () => {
     const cluster = await RealCluster.start(1, [], { programs: { 1: [module] } });
     const proa = async (...args: string[]): Promise<string> => {

@@ -1,4 +1,4 @@
-/** Rules P7, P8, P11 and P16 with real processes and real faults: a disk that fails, one that is full, one that hangs, a log that rotted, a log that was torn. */
+/** Rules P7, P8, P11 and P16 with real processes and real faults: a failing, full or hung disk, and a corrupt or torn log. */
 import { expect, test } from "bun:test";
 import { type ChildProcess, spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
@@ -62,7 +62,7 @@ async function expectEverywhere(
 }
 
 test.skipIf(noStrace !== null)(
-  `P7 a sync that fails on the leader stops it with exit 9 before it promises anything, and the others go on${leftOut(noStrace)}`,
+  `P7 a leader whose sync fails exits with 9 without acknowledging, and the others continue${leftOut(noStrace)}`,
   async () => {
     await onCluster(async (cluster) => {
       await put(cluster, "before");
@@ -87,7 +87,7 @@ test.skipIf(noStrace !== null)(
 );
 
 test.skipIf(noStrace !== null)(
-  `P16 a disk that hangs makes the leader step down${leftOut(noStrace)}`,
+  `P16 a hung disk makes the leader step down${leftOut(noStrace)}`,
   async () => {
     await onCluster(async (cluster) => {
       await put(cluster, "before it hangs");
@@ -116,7 +116,7 @@ test.skipIf(noStrace !== null)(
 );
 
 test(
-  "P11 a log that rotted in the middle is refused with exit 9, one whose end was torn is taken up",
+  "P11 mid-log corruption is rejected with exit 9, and a torn tail is recovered",
   onCluster(async (cluster) => {
     for (let i = 0; i < 5; i++) await put(cluster, `k${i}`);
     await cluster.caughtUp();
@@ -153,7 +153,7 @@ test(
 );
 
 test.skipIf(noMount !== null)(
-  `P8 a disk that fills up before the alarm stops the leader with exit 9; with room again it catches up${leftOut(noMount)}`,
+  `P8 a leader whose disk fills before the alarm exits with 9, and catches up once space is freed${leftOut(noMount)}`,
   async () => {
     await onCluster(async (cluster) => {
       const id = 1;

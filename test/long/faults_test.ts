@@ -1,4 +1,4 @@
-/** Faults as commands on a running demo: what they break, what goes on meanwhile, and that `heal` ends all of it. */
+/** Fault commands on a running demo: their effects, availability during the faults, and recovery with `heal`. */
 import { expect, test } from "bun:test";
 import { spawn } from "node:child_process";
 import { readFileSync, statSync } from "node:fs";
@@ -51,7 +51,7 @@ async function staysCutOff(
 }
 
 for (const transport of ["tcp", "udp"]) {
-  test(`a leader that is cut off is replaced, its client is told so, and heal loses nothing (${transport})`, async () => {
+  test(`a partitioned leader is replaced, its client gets an error, and healing loses no data (${transport})`, async () => {
     await withDemo(async (demo) => {
       expect(await statusOf(demo, `demo up --transport ${transport}`)).toBe(0);
       const old = (await demo.status()).leader ?? 0;
@@ -85,7 +85,7 @@ for (const transport of ["tcp", "udp"]) {
   }, 60_000);
 }
 
-test("one-way cuts, delays and losses: the cluster serves on, and status shows them", async () => {
+test("the cluster keeps serving under one-way cuts, delays and loss, and status shows the faults", async () => {
   await withDemo(async (demo) => {
     expect(await statusOf(demo, "demo up")).toBe(0);
     const leader = await agreedLeader(demo);
@@ -136,7 +136,7 @@ test("one-way cuts, delays and losses: the cluster serves on, and status shows t
   });
 }, 60_000);
 
-test("paused nodes are shown, go on where they were, and hold up neither kill, restart nor down", async () => {
+test("paused nodes appear in status, can resume, and do not block kill, restart or down", async () => {
   await withDemo(async (demo) => {
     expect(await statusOf(demo, "demo up")).toBe(0);
     expect((await demo.proa("demo pause 1 2")).stdout).toMatch(/^paused node 1 \(pid \d+\), node 2 /);
@@ -156,7 +156,7 @@ test("paused nodes are shown, go on where they were, and hold up neither kill, r
   });
 }, 60_000);
 
-test("in a foreground demo the commands work from another terminal, and a paused node does not outlive it", async () => {
+test("fault commands work on a foreground demo from another terminal, and a paused node exits with the demo", async () => {
   await withDemo(async (demo) => {
     const foreground = demo.foreground();
     await until("the demo says that it serves", () => Promise.resolve(foreground.output().includes("kill leader")));
@@ -172,7 +172,7 @@ test("in a foreground demo the commands work from another terminal, and a paused
   });
 }, 60_000);
 
-test("what cannot be broken is refused, with the cause and the right form", async () => {
+test("an invalid fault command is rejected with the cause and the correct syntax", async () => {
   await withDemo(async (demo) => {
     expect(await statusOf(demo, "demo partition 1/2")).toBe(3);
     expect(await statusOf(demo, "demo up")).toBe(0);
@@ -199,7 +199,7 @@ test("what cannot be broken is refused, with the cause and the right form", asyn
   });
 }, 60_000);
 
-test("a node that takes no orders is named, and then nothing is broken", async () => {
+test("a node without fault injection is reported, and no fault is applied", async () => {
   await withDemo(async (demo) => {
     expect(await statusOf(demo, "demo up")).toBe(0);
     const { nodes } = await demo.status();
@@ -224,7 +224,7 @@ test("a node that takes no orders is named, and then nothing is broken", async (
   });
 }, 60_000);
 
-test("orders need the secret, which others cannot read; a node without the flag has no such route", async () => {
+test("fault commands require a secret that only the owner can read, and the route requires the flag", async () => {
   await withDemo(async (demo) => {
     expect(await statusOf(demo, "demo up --nodes 1")).toBe(0);
     const path = join(demo.directory, "faults", "secret");

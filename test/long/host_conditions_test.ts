@@ -15,7 +15,7 @@ hostsTest("a node without flags is durable, and node stop finds it in a containe
 });
 
 hostsTest(
-  "a node waits for its own name, and reports unreachable peers with the reason",
+  "a node waits for its own host name to resolve, and reports unreachable peers with the reason",
   [],
   ["tcp", "udp"],
   async (host) => {
@@ -37,7 +37,7 @@ hostsTest(
 );
 
 hostsTest(
-  "a wrong clock is named, and certificates that expired during downtime are renewed",
+  "a wrong clock is reported, and certificates that expired during downtime are renewed",
   ["faketime"],
   ["a", "b"],
   async (host) => {
@@ -54,7 +54,7 @@ hostsTest(
   },
 );
 
-hostsTest("certificates of other tools work, or the problem is named", ["openssl"], ["a"], async (host) => {
+hostsTest("certificates from other tools work, or the error is explained", ["openssl"], ["a"], async (host) => {
   const a = host("a");
   const issue = (name: string, more: string): Promise<string> =>
     a.ok(
@@ -88,7 +88,7 @@ hostsTest("certificates of other tools work, or the problem is named", ["openssl
 });
 
 hostsTest(
-  "files that root creates for a service user are usable, or the owner is named",
+  "files that root creates for a service user are usable, or the error names the owner",
   ["setpriv"],
   ["a"],
   async (host) => {
@@ -103,21 +103,30 @@ hostsTest(
   },
 );
 
-hostsTest("a host that cannot join is told why, and the cluster does not change", [], ["a", "b"], async (host) => {
-  const [a, b] = [host("a"), host("b")];
-  await a.start("proa node start --init --advertise a");
-  const start = `proa node start --token ${await a.token()}`;
-  await b.start(`${start} --join a:4001`, "--join takes the service port");
-  await b.kill();
-  await b.fails(`timeout 20 ${start} --join a --advertise localhost`, 2, "other hosts cannot reach a loopback address");
-  await b.start(`${start} --join a --advertise late.test`, "the leader cannot resolve late.test");
-  expect(await a.ok("proa cluster members")).not.toContain("learner");
-  await a.ok("echo 10.77.0.2 late.test >> /etc/hosts");
-  await b.logs("node 2 has caught up");
+hostsTest(
+  "a host that cannot join reports the reason, and the cluster does not change",
+  [],
+  ["a", "b"],
+  async (host) => {
+    const [a, b] = [host("a"), host("b")];
+    await a.start("proa node start --init --advertise a");
+    const start = `proa node start --token ${await a.token()}`;
+    await b.start(`${start} --join a:4001`, "--join takes the service port");
+    await b.kill();
+    await b.fails(
+      `timeout 20 ${start} --join a --advertise localhost`,
+      2,
+      "other hosts cannot reach a loopback address",
+    );
+    await b.start(`${start} --join a --advertise late.test`, "the leader cannot resolve late.test");
+    expect(await a.ok("proa cluster members")).not.toContain("learner");
+    await a.ok("echo 10.77.0.2 late.test >> /etc/hosts");
+    await b.logs("node 2 has caught up");
 
-  await b.wipe();
-  await b.start(`${start} --join a`, "proa node recover");
-});
+    await b.wipe();
+    await b.start(`${start} --join a`, "proa node recover");
+  },
+);
 
 hostsTest("the saved context follows the node on this host", [], ["a"], async (host) => {
   const a = host("a");

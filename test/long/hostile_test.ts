@@ -1,4 +1,4 @@
-/** Strangers on the ports and mistakes on the command line: refused in words, and nothing else changes. */
+/** Unknown peers on the ports and invalid command lines are rejected with a message, and change no state. */
 import { expect, test } from "bun:test";
 import { spawn } from "node:child_process";
 import { createSocket } from "node:dgram";
@@ -52,7 +52,7 @@ test(
 );
 
 test(
-  "M13 a node of another cluster that takes ours for its own members gets nothing from them, and changes nothing",
+  "M13 a node of another cluster that dials our members gets no data and changes nothing",
   onCluster(async (cluster) => {
     expect((await cluster.proa(["kv", "put", "a", "1"])).status).toBe(0);
     await cluster.caughtUp();
@@ -84,7 +84,7 @@ test(
 );
 
 test(
-  "a second process on a data directory is refused, and so is a directory of another node or cluster",
+  "a data directory is rejected if it is in use or belongs to another node or cluster",
   onCluster(async (cluster) => {
     const start = (id: number, data: string, more: readonly string[] = []) =>
       run(proaBinary(), ["node", "start", "--id", `${id}`, "--servers", cluster.servers, "--data", data, ...more]);
@@ -107,7 +107,7 @@ test(
 );
 
 test(
-  "a damaged log is not started on, and the message names the entry",
+  "a node does not start on a corrupt log, and the error names the entry",
   onCluster(async (cluster) => {
     const text = "a value that stands in the file as it is";
     expect((await cluster.proa(["kv", "put", "a", text])).status).toBe(0);
@@ -138,7 +138,7 @@ test(
 );
 
 test(
-  "a leader that is stopped hands over first, so that the next put need not wait for an election",
+  "a stopping leader transfers leadership first, so the next put does not wait for an election",
   onCluster(async (cluster) => {
     const leader = await cluster.leader();
     await cluster.caughtUp();
@@ -153,7 +153,7 @@ test(
 );
 
 test(
-  "a busy port ends with exit 9 and names the port",
+  "a node exits with 9 on a busy port and names the port",
   onCluster(async (cluster) => {
     const { replicate, service } = cluster.portsOf(1);
     for (const [taken, element] of [
@@ -169,7 +169,7 @@ test(
   60_000,
 );
 
-test("a wrong flag, a wrong verb and a wrong value end with exit 2 and say what to do", async () => {
+test("an invalid flag, subcommand or value exits with 2 and prints a hint", async () => {
   const cases: readonly (readonly [args: readonly string[], says: RegExp])[] = [
     [["kv", "put", "a", "b", "--if-abset"], /did you mean --if-absent/],
     [["kv", "gte", "a"], /did you mean get/],
@@ -188,7 +188,7 @@ test("a wrong flag, a wrong verb and a wrong value end with exit 2 and say what 
 });
 
 test(
-  "a reader that closes the pipe is no error",
+  "a reader that closes the pipe does not cause an error",
   onCluster(async (cluster) => {
     for (let i = 0; i < 8; i++) await cluster.proa(["kv", "put", `k${i}`, "-"], { stdin: "x".repeat(200_000) });
     const piped = await run("sh", [

@@ -1,4 +1,4 @@
-/** install.sh on releases of a few bytes, with other machines played by small programs in PATH; test/long/release_test.ts has a real one. */
+/** install.sh on tiny releases, with stub programs in PATH that simulate other platforms. test/long/release_test.ts uses a real release. */
 import { describe, expect, test } from "bun:test";
 import { spawn, spawnSync } from "node:child_process";
 import { createHash } from "node:crypto";
@@ -123,7 +123,7 @@ describe("install.sh installs", () => {
     expect(scene.written()).toEqual(["proa"]);
   });
 
-  testScene("over a proa that is running, which runs on", async (scene) => {
+  testScene("over a running proa without interrupting it", async (scene) => {
     fs.mkdirSync(scene.dir, { recursive: true });
     fs.copyFileSync(process.execPath, scene.proa);
     const old = spawn(scene.proa, ["-e", "console.log('up'); setInterval(() => {}, 1000)"], { stdio: "pipe" });
@@ -141,7 +141,7 @@ describe("install.sh installs", () => {
     }
   });
 
-  testScene("the version that is asked for, where there are several", async (scene) => {
+  testScene("the requested version when several are available", async (scene) => {
     scene.publish({ "proa-1.3.0-rc.1-linux-x64.gz": fakeProa("1.3.0-rc.1") });
     expectRefusal(await scene.install(), 1, `Cannot choose a version: ${scene.release} has several versions`);
     const finished = await scene.install("--version", "v1.3.0-rc.1");
@@ -153,7 +153,7 @@ describe("install.sh installs", () => {
     );
   });
 
-  testScene("one file of a release, compressed or not, from its path or address", async (scene) => {
+  testScene("a single release file, compressed or not, from a path or URL", async (scene) => {
     scene.publish({ "proa-1.2.0-plain": fakeProa("plain") });
     const places = [
       join(scene.release, "proa-1.2.0-plain"),
@@ -171,7 +171,7 @@ describe("install.sh installs", () => {
     expect(versions).toEqual(["plain", "plain", "1.2.0", "musl", "1.2.0", "1.2.0"]);
   });
 
-  testScene("the release that lies beside it, without --from", async (scene) => {
+  testScene("the release next to the script when --from is omitted", async (scene) => {
     fs.copyFileSync(script, join(scene.release, "install.sh"));
     const beside = await run("sh", [join(scene.release, "install.sh"), "--dry-run"], { cwd: scene.home });
     expect(beside.stdout).toContain(`from ${scene.release} as`);
@@ -196,7 +196,7 @@ describe("install.sh installs", () => {
     expect((await scene.installer([...from, "--dir=relative/"])).stdout).toContain(` as ${scene.home}/relative/proa\n`);
   });
 
-  testScene("and tells what keeps the command from being found", async (scene) => {
+  testScene("and warns if the command is not in PATH or is shadowed", async (scene) => {
     expect((await scene.install()).stderr).toContain(`note: ${scene.dir} is not in PATH`);
     const PATH = `${scene.dir}:${scene.fakes}:${process.env["PATH"] ?? ""}`;
     const options = ["--from", scene.release, "--dir", scene.dir];
@@ -225,14 +225,14 @@ describe("install.sh recognises", () => {
     });
   }
 
-  testScene("an Apple processor behind a translated shell", async (scene) => {
+  testScene("Apple silicon under Rosetta", async (scene) => {
     scene.playSystem("Darwin", "x86_64");
     scene.fake("sysctl", "1");
     scene.publish({ "proa-1.2.0-darwin-arm64.gz": "" });
     expect((await scene.install("--dry-run")).stdout).toContain("proa-1.2.0-darwin-arm64.gz from");
   });
 
-  testScene("systems and processors that proa is not made for", async (scene) => {
+  testScene("unsupported systems and processors", async (scene) => {
     scene.playSystem("SunOS", "x86_64");
     expectRefusal(await scene.install(), 1, "Cannot install on SunOS");
     scene.playSystem("MINGW64_NT-10.0", "x86_64");
@@ -245,7 +245,7 @@ describe("install.sh recognises", () => {
   });
 });
 
-describe("install.sh refuses and changes nothing when", () => {
+describe("install.sh changes nothing when", () => {
   /** A scene in which an older proa is installed; after `body` it must still be there, alone. */
   function testUntouched(name: string, body: (scene: Scene) => Promise<void>): void {
     testScene(name, async (scene) => {
@@ -259,7 +259,7 @@ describe("install.sh refuses and changes nothing when", () => {
     });
   }
 
-  testUntouched("the file is not what SHA256SUMS says", async (scene) => {
+  testUntouched("the file does not match SHA256SUMS", async (scene) => {
     fs.appendFileSync(join(scene.release, "proa-1.2.0-linux-x64.gz"), "x");
     expectRefusal(await scene.install(), 1, `Checksum mismatch for ${scene.release}/proa-1.2.0-linux-x64.gz`);
   });
@@ -283,7 +283,7 @@ describe("install.sh refuses and changes nothing when", () => {
     expectRefusal(await scene.install(), 1, "Cannot run proa-1.2.0-linux-x64.gz on this machine (linux-x64)");
   });
 
-  testUntouched("the file is no gzip", async (scene) => {
+  testUntouched("the file is not valid gzip", async (scene) => {
     fs.writeFileSync(join(scene.release, "SHA256SUMS"), "");
     scene.publish({ "proa-1.2.0-linux-x64": "" });
     fs.renameSync(join(scene.release, "proa-1.2.0-linux-x64"), join(scene.release, "proa-1.2.0-linux-x64.gz"));
@@ -294,7 +294,7 @@ describe("install.sh refuses and changes nothing when", () => {
     expect(finished.status).toBe(1);
   });
 
-  testUntouched("it is only asked what it would do", async (scene) => {
+  testUntouched("--dry-run is given", async (scene) => {
     const finished = await scene.install("--dry-run");
     const place = `${scene.release} as ${scene.proa}`;
     expect(finished).toEqual({
@@ -306,7 +306,7 @@ describe("install.sh refuses and changes nothing when", () => {
     expect(removal.stdout).toBe(`would remove ${scene.proa}\n`);
   });
 
-  testUntouched("it is called in a way that it does not know", async (scene) => {
+  testUntouched("the arguments are invalid", async (scene) => {
     expectRefusal(await scene.install("--frobnicate"), 2, "unknown option --frobnicate");
     expectRefusal(await scene.install("proa"), 2, "unknown option proa");
     expectRefusal(await scene.install("--version"), 2, "--version needs a value");
@@ -318,7 +318,7 @@ describe("install.sh refuses and changes nothing when", () => {
     expectRefusal(await scene.install("--from", "nowhere"), 1, "Cannot read nowhere: no such file or directory");
   });
 
-  testUntouched("half of it arrived", async (scene) => {
+  testUntouched("the script itself is truncated", async (scene) => {
     const text = fs.readFileSync(script, "utf8");
     const lastLine = text.lastIndexOf("main");
     const options = ["-s", "--", "--from", scene.release, "--dir", scene.dir];
@@ -396,7 +396,7 @@ describe("install.sh downloads", () => {
     });
   }
 
-  testWith("busybox", "and refuses a wget that checks no certificate", async (scene) => {
+  testWith("busybox", "and rejects a wget that does not verify certificates", async (scene) => {
     const PATH = barePath(scene, ["busybox"]);
     fs.symlinkSync("busybox", join(PATH.split(":")[1] ?? "", "wget"));
     const finished = await scene.installer(["--from", "https://127.0.0.1:1/", "--dir", scene.dir], { PATH });
@@ -407,7 +407,7 @@ describe("install.sh downloads", () => {
   for (const program of ["curl", "wget"]) {
     testWith(
       "openssl",
-      `with ${program} from no server without a certificate, whatever its settings say`,
+      `with ${program} only from a server with a trusted certificate, regardless of its configuration`,
       async (scene) => {
         const subject = ["-subj", "/CN=localhost", "-addext", "subjectAltName=DNS:localhost"];
         const files = ["-keyout", join(scene.home, "key.pem"), "-out", join(scene.home, "cert.pem")];
@@ -447,7 +447,7 @@ describe("install.sh downloads", () => {
     });
   }
 
-  testScene("and refuses without a tool to download or to verify with", async (scene) => {
+  testScene("and fails without a download or checksum tool", async (scene) => {
     const env = { PATH: barePath(scene, []) };
     const local = ["--from", scene.release, "--dir", scene.dir];
     expectRefusal(await scene.installer(local, env), 1, "Cannot verify");
@@ -468,6 +468,6 @@ for (const shell of [["dash"], ["bash", "--posix"], ["busybox", "sh"], ["ksh"], 
   });
 }
 
-testWith("shellcheck", "shellcheck finds nothing", async () => {
+testWith("shellcheck", "shellcheck reports no issues", async () => {
   expect(await run("shellcheck", [script])).toEqual({ status: 0, stdout: "", stderr: "" });
 });

@@ -17,5 +17,5 @@ for (const [name, { load, table }] of Object.entries(suites)) {
         if (problem !== null) problems.push(`${title}: ${problem}`);
       expect(problems).toEqual([]);
     });
-  test(`no call holds the event loop: ${name}`, run, timeLimitMs);
+  test(`no call blocks the event loop: ${name}`, run, timeLimitMs);
 }

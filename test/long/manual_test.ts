@@ -34,7 +34,7 @@ const pages = [
 const reason = missing(["script", "curl", "etcdctl"]);
 
 for (const { page, setup = "true", nodes = 1 } of pages) {
-  test.skipIf(reason !== null)(`the examples of docs/${page}${leftOut(reason)}`, () =>
+  test.skipIf(reason !== null)(`the examples in docs/${page} print their documented output${leftOut(reason)}`, () =>
     withDemo(async (demo) => {
       const etcdPort = await freePort();
       const started = await demo.proa(`demo up --nodes ${nodes}${nodes === 1 ? ` --etcd-port ${etcdPort}` : ""}`);

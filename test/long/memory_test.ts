@@ -1,4 +1,4 @@
-/** What a node on a small machine takes, by the system's account. */
+/** The memory use of a node on a small machine, as the operating system reports it. */
 import { expect, test } from "bun:test";
 import { readFileSync } from "node:fs";
 import { connect } from "../../src/mod.ts";
@@ -11,7 +11,7 @@ const keys = 10_000;
 const megabyte = 1e6;
 
 test.skipIf(process.platform !== "linux")(
-  "with --memory small and a short history nodes with 10,000 keys take less than 100 MB under load",
+  "with --memory small and a short history, nodes with 10,000 keys use under 100 MB under load",
   async () => {
     const use = async (cluster: RealCluster): Promise<void> => {
       const settings = { method: "PATCH", body: JSON.stringify({ history_revisions: 10_000 }) };

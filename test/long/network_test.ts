@@ -21,7 +21,7 @@ for (const [kind, other, names] of [
   for (const name of names) {
     const { nodes, scenarios } = journeyOf(name, kind, false);
     test.skipIf(reason !== null)(
-      `${nodes} nodes over ${kind}, without any ${other}: ${scenarios.map((scenario) => scenario.name).join("; ")}${suffix}`,
+      `${nodes} nodes over ${kind}, with no ${other}: ${scenarios.map((scenario) => scenario.name).join("; ")}${suffix}`,
       async () => {
         const { status, stdout, stderr } = await run(program, [...before, child, kind, name], { env: process.env });
         const went = stdout.trim().split("\n");

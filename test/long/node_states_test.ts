@@ -255,7 +255,7 @@ function stateOf(cluster: ConformanceCluster) {
   };
 }
 
-test("a node that cannot get the newest policy hands over the space that it leads", async () => {
+test("a node that cannot get the newest policy transfers leadership of its space", async () => {
   const cluster = await ConformanceCluster.start("plain", [1, 2, 3]);
   try {
     await prepare(cluster, privileged);

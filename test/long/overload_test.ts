@@ -1,4 +1,4 @@
-/** More than a cluster can do: it says so at once, nothing is left in doubt, and the leader stays. */
+/** An overloaded cluster rejects requests immediately, leaves no outcome unknown, and keeps its leader. */
 import { expect, test } from "bun:test";
 import { proaBinary } from "../helpers/binary.ts";
 import { run } from "../helpers/run.ts";
@@ -6,7 +6,7 @@ import { RealCluster } from "../e2e/cluster.ts";
 
 proaBinary();
 
-test("20,000 puts in flight from four clients: no leader change, and every refusal is not applied", async () => {
+test("20,000 in-flight puts from four clients cause no leader change, and no rejected put is applied", async () => {
   // A machine that runs tests may stop a node for longer than an election takes; that is not what is tested here.
   const cluster = await RealCluster.start(3, ["--election-timeout", "5s"]);
   try {

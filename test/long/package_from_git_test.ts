@@ -1,4 +1,4 @@
-/** The npm package, installed from git: in a file of its own, since it waits for the registry longer than for anything else. */
+/** The npm package, installed from git. This test has its own file because it mostly waits for the registry. */
 import { expect, test } from "bun:test";
 import { existsSync } from "node:fs";
 import { join } from "node:path";

@@ -66,7 +66,7 @@ async function nodesIn(project: string): Promise<readonly string[]> {
 }
 
 test.skipIf(obstacle !== null)(
-  "what npm packs runs on every runtime, has types, and brings the command",
+  "the npm package runs on every runtime and includes types and the CLI",
   async () => {
     const target = mkdtempSync(join(tmpdir(), "proa-packed-"));
     expect(await run("npm", ["pack", "--pack-destination", target], { cwd: root })).toMatchObject({ status: 0 });

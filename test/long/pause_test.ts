@@ -1,4 +1,4 @@
-/** Rule X2 with real processes that are stopped under load for longer than an election takes, and then go on. */
+/** Rule X2 with real processes that are paused under load for longer than an election takes, and then resume. */
 import { expect, test } from "bun:test";
 import { proaBinary } from "../helpers/binary.ts";
 import type { RealCluster } from "../e2e/cluster.ts";
@@ -21,7 +21,7 @@ async function terms(cluster: RealCluster): Promise<number> {
 }
 
 test(
-  "X2 a follower that was stopped under load goes on without an election, and nothing is lost",
+  "X2 a follower paused under load resumes without an election, and no write is lost",
   onCluster(async (cluster) => {
     const leader = await cluster.leader();
     const stopped = cluster.ids.find((id) => id !== leader) ?? 0;
@@ -44,7 +44,7 @@ test(
 );
 
 test(
-  "X2 a leader that was stopped under load acknowledges and answers nothing from before, and disturbs nobody",
+  "X2 a leader paused under load returns no stale acknowledgement or read, and disrupts no other node",
   onCluster(async (cluster) => {
     const stopped = await cluster.leader();
     const term = await terms(cluster);

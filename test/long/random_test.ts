@@ -1,5 +1,5 @@
-/** The random lives after those of test/raft/random_test.ts. */
+/** Further random runs, with the seeds after those of test/raft/random_test.ts. */
 import { test } from "bun:test";
 import { surviveChaos } from "../raft/survive_chaos.ts";
 
-test("groups stay safe under every fault in 500 more lives", () => surviveChaos(101, 600), 600_000);
+test("groups stay safe under every fault in 500 more random runs", () => surviveChaos(101, 600), 600_000);

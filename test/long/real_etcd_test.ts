@@ -76,7 +76,7 @@ test.skipIf(!hasEtcd)(
 );
 
 test.skipIf(!hasEtcd)(
-  "random requests are answered as by etcd",
+  "random requests get the same responses as from etcd",
   () =>
     withRealEtcd(1, (port) =>
       withEtcd(1, async (ours) => {

@@ -1,4 +1,4 @@
-/** What each released build has written opens whole. */
+/** The data that each released build wrote is fully readable. */
 import { describe, expect, test } from "bun:test";
 import { spawnSync } from "node:child_process";
 import { mkdirSync, readFileSync } from "node:fs";
@@ -54,7 +54,7 @@ const samples: Readonly<Record<ReleasedCommit, Sample>> = {
 /** One node, whose store and directory each sample replaces. */
 const onLoneNode = shareCluster(1);
 
-describe.each(releasedCommits)("of %s", (commit) => {
+describe.each(releasedCommits)("data written by release %s", (commit) => {
   const sample = (name: string): string => join(import.meta.dirname, "..", "released", commit, name);
   const exported = readFileSync(sample("export.jsonl"), "utf8");
   const revision = (JSON.parse(exported.slice(0, exported.indexOf("\n"))) as { revision: number }).revision;
@@ -92,7 +92,7 @@ describe.each(releasedCommits)("of %s", (commit) => {
   }, 60_000);
 
   test(
-    "a node that is left alone tells what was committed",
+    "a snapshot of a lone node's directory reports the committed index",
     onLoneNode(async (lone) => {
       const directory = join(lone.directory, commit);
       mkdirSync(directory);
@@ -112,7 +112,7 @@ describe.each(releasedCommits)("of %s", (commit) => {
   );
 
   test(
-    "a snapshot and an export are restored and imported whole",
+    "a snapshot and an export are restored and imported completely",
     onLoneNode(async (lone) => {
       await lone.proa(["kv", "del", "--prefix", ""]);
       const imported = await lone.proa(["kv", "import", "-f", sample("export.jsonl")]);
@@ -135,7 +135,7 @@ describe.each(releasedCommits)("of %s", (commit) => {
 
 // The samples hold a 64-bit lease ID, a compacted delete, a cluster record, a request origin and a second space.
 test(
-  "a log and a backup of feature level 4 produce the state that wrote them",
+  "a log and a backup of feature level 4 reproduce the original state",
   onLoneNode(async (lone) => {
     const folder = join(import.meta.dirname, "..", "released", "level_4");
     const directory = join(lone.directory, "level_4");

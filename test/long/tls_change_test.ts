@@ -94,7 +94,7 @@ class Writer {
   }
 }
 
-test("a cluster changes to TLS, and all of its certificates, while clients write, and no put fails", async () => {
+test("no put fails while a cluster migrates to TLS and rotates all its certificates", async () => {
   const ports = await freePorts(6);
   await inTempDirectory(async (directory) => {
     const nodes = new Nodes(directory, ports);

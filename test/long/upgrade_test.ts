@@ -14,7 +14,7 @@ if (obstacle !== null) console.error(`the upgrade of a cluster is not tested: ${
 const transientFailure = /: (node \d+ (was elected|leads|did not take over in time)|no leader is known)\n/;
 
 test.skipIf(obstacle !== null)(
-  "a cluster of released builds serves while its nodes are upgraded one by one and some go back, whichever build leads",
+  "a cluster of released builds keeps serving during a rolling upgrade and rollback, with any leader",
   async () => {
     const released = releasedCommits.map(releasedBinary);
     const newest = released.at(-1) ?? "";

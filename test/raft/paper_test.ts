@@ -1,4 +1,4 @@
-/** One test for each rule of the Raft paper: figure 2 box by box, then section 5. Longer stories are in test/scripts. */
+/** One test for each rule of the Raft paper: figure 2 box by box, then section 5. Longer scenarios are in test/scripts. */
 import { expect, test } from "bun:test";
 import type { Message } from "../../src/raft/mod.ts";
 import { Cluster, textOf } from "./harness.ts";
@@ -9,7 +9,7 @@ const none = { index: 0, term: 0 };
 
 // Figure 2, state.
 
-test("figure 2, state: term, vote and log survive a restart, the commit index starts again at what the log notes", () => {
+test("figure 2, state: term, vote and log survive a restart, and commitIndex resumes from its stored value", () => {
   const cluster = new Cluster({ voters: 3 });
   cluster.elect(1);
   cluster.propose(1, "x");
@@ -20,7 +20,7 @@ test("figure 2, state: term, vote and log survive a restart, the commit index st
   expect([view.term, view.vote, view.log.lastIndex, view.log.commitIndex]).toEqual([1, 1, 2, 1]);
 });
 
-test("figure 2, state: a new leader expects every follower to have its own log, and knows of nothing stored", () => {
+test("figure 2, state: a new leader sets nextIndex to its last index + 1 and matchIndex to 0", () => {
   const solo = new Solo({ terms: [1, 1, 2] });
   solo.lead();
   const { role } = solo.raft.view;
@@ -30,7 +30,7 @@ test("figure 2, state: a new leader expects every follower to have its own log, 
 
 // Figure 2, AppendEntries RPC, receiver.
 
-test("figure 2, AppendEntries 1: an append of a past term changes nothing and tells our term", () => {
+test("figure 2, AppendEntries 1: a stale term changes nothing and gets the current term in response", () => {
   const solo = new Solo({ terms: [1, 2] });
   const answers = solo.answers(
     append(solo.from(2, 1), { previous: { index: 1, term: 1 }, terms: [1, 1], commitIndex: 3 }),
@@ -40,7 +40,7 @@ test("figure 2, AppendEntries 1: an append of a past term changes nothing and te
   expect(solo.raft.view.log.commitIndex).toBe(0);
 });
 
-test("figure 2, AppendEntries 2: refused without the previous entry, or with another one in its place", () => {
+test("figure 2, AppendEntries 2: an append is rejected if the previous entry is missing or differs", () => {
   const solo = new Solo({ terms: [1, 1], hardState: { term: 3, vote: null } });
   for (const previous of [
     { index: 3, term: 3 },
@@ -52,20 +52,20 @@ test("figure 2, AppendEntries 2: refused without the previous entry, or with ano
   expect(solo.terms).toEqual([1, 1]);
 });
 
-test("figure 2, AppendEntries 3: a conflicting entry goes, with all that follow it", () => {
+test("figure 2, AppendEntries 3: a conflicting entry and all that follow it are deleted", () => {
   const solo = new Solo({ terms: [1, 1, 2, 2], hardState: { term: 3, vote: null } });
   solo.step(append(solo.from(2, 3), { previous: { index: 1, term: 1 }, terms: [1, 3] }));
   expect(solo.terms).toEqual([1, 1, 3]);
 });
 
-test("figure 2, AppendEntries 4: entries that are not in the log are appended, those that are stay", () => {
+test("figure 2, AppendEntries 4: new entries are appended, and existing entries are kept", () => {
   const solo = new Solo({ terms: [1, 1] });
   const [answer] = solo.answers(append(solo.from(2, 1), { previous: { index: 1, term: 1 }, terms: [1, 1, 1] }));
   expect(solo.terms).toEqual([1, 1, 1, 1]);
   expect(answer?.kind === "AppendEntriesResponse" && answer.outcome).toEqual({ kind: "accepted", matchIndex: 4 });
 });
 
-test("figure 2, AppendEntries 5: commitIndex becomes the least of leaderCommit and the last new entry", () => {
+test("figure 2, AppendEntries 5: commitIndex becomes min(leaderCommit, index of last new entry)", () => {
   const solo = new Solo({ terms: [1] });
   solo.step(append(solo.from(2, 1), { previous: { index: 1, term: 1 }, terms: [1], commitIndex: 9 }));
   expect(solo.raft.view.log.commitIndex).toBe(2);
@@ -75,7 +75,7 @@ test("figure 2, AppendEntries 5: commitIndex becomes the least of leaderCommit a
 
 // Figure 2, RequestVote RPC, receiver.
 
-test("figure 2, RequestVote 1: a candidate of a past term is refused and learns our term", () => {
+test("figure 2, RequestVote 1: a candidate with a stale term is rejected with the current term", () => {
   const solo = new Solo({ terms: [3] });
   const answers = solo.answers({
     kind: "RequestVote",
@@ -88,7 +88,7 @@ test("figure 2, RequestVote 1: a candidate of a past term is refused and learns 
   ]);
 });
 
-test("figure 2, RequestVote 2: one vote a term, first come first served, and again for the same candidate", () => {
+test("figure 2, RequestVote 2: a node votes only for the first candidate of a term, also on a retry", () => {
   const solo = new Solo();
   const asked = [2, 3, 2].map((peer) => {
     const [answer] = solo.answers({ kind: "RequestVote", ...solo.from(peer, 1), lastLog: none, transfer: false });
@@ -99,7 +99,7 @@ test("figure 2, RequestVote 2: one vote a term, first come first served, and aga
 
 // Figure 2, rules for servers.
 
-test("figure 2, all servers: committed entries are applied in order, once", () => {
+test("figure 2, all servers: committed entries are applied in order, exactly once", () => {
   const solo = new Solo();
   solo.step(append(solo.from(2, 1), { previous: none, terms: [1, 1, 1], commitIndex: 2 }));
   solo.step(append(solo.from(2, 1), { previous: { index: 3, term: 1 }, commitIndex: 3 }));
@@ -107,7 +107,7 @@ test("figure 2, all servers: committed entries are applied in order, once", () =
   expect(solo.committed.map((entry) => entry.index)).toEqual([1, 2, 3]);
 });
 
-test("figure 2, all servers: a later term in any message but a pre-vote makes a follower of every role", () => {
+test("figure 2, all servers: a higher term in any message but a pre-vote converts a node to follower", () => {
   const later = (solo: Solo): readonly Message[] => [
     append(solo.from(2, 9), { previous: none }),
     {
@@ -143,7 +143,7 @@ test("figure 2, all servers: a later term in any message but a pre-vote makes a 
   }
 });
 
-test("figure 2, followers: no election while the leader is heard or within the timeout of a granted vote", () => {
+test("figure 2, followers: heartbeats and granted votes reset the election timer", () => {
   const solo = new Solo();
   for (let i = 0; i < 30; i++) {
     solo.tick(900);
@@ -158,7 +158,7 @@ test("figure 2, followers: no election while the leader is heard or within the t
   expect(solo.raft.view.role.kind).toBe("preCandidate");
 });
 
-test("figure 2, candidates: a campaign raises the term, votes for itself and asks all others", () => {
+test("figure 2, candidates: a candidate increments its term, votes for itself and requests votes", () => {
   const solo = new Solo({ voters: 5 });
   solo.tick(2000);
   solo.step({ kind: "RequestPreVoteResponse", ...solo.from(2, 1), granted: true, campaignTerm: 1 });
@@ -173,7 +173,7 @@ test("figure 2, candidates: a campaign raises the term, votes for itself and ask
   expect(solo.raft.deadline).not.toBe(before);
 });
 
-test("figure 2, candidates: votes of a majority make a leader", () => {
+test("figure 2, candidates: a candidate with a majority of votes becomes leader", () => {
   const cluster = new Cluster({ voters: 5 });
   cluster.timeout(1);
   cluster.deliver({ kind: "RequestPreVote" });
@@ -185,7 +185,7 @@ test("figure 2, candidates: votes of a majority make a leader", () => {
   expect(cluster.raft(1).view.role.kind).toBe("leader");
 });
 
-test("figure 2, candidates: a candidate that hears the leader of the same term follows it", () => {
+test("figure 2, candidates: an append from the leader of the same term converts a candidate to follower", () => {
   const solo = new Solo();
   solo.tick(2000);
   solo.step({ kind: "RequestPreVoteResponse", ...solo.from(2, 1), granted: true, campaignTerm: 1 });
@@ -194,7 +194,7 @@ test("figure 2, candidates: a candidate that hears the leader of the same term f
   expect([solo.raft.view.role.kind, solo.raft.view.leader]).toEqual(["follower", 3]);
 });
 
-test("figure 2, candidates: an election that is not decided in time begins anew", () => {
+test("figure 2, candidates: a candidate starts a new election when the election times out", () => {
   const solo = new Solo();
   solo.tick(2000);
   solo.step({ kind: "RequestPreVoteResponse", ...solo.from(2, 1), granted: true, campaignTerm: 1 });
@@ -204,7 +204,7 @@ test("figure 2, candidates: an election that is not decided in time begins anew"
   expect([solo.raft.view.role.kind, solo.raft.view.term]).toEqual(["candidate", 2]);
 });
 
-test("figure 2, leaders: a new leader is heard at once and then every heartbeat interval", () => {
+test("figure 2, leaders: a new leader sends AppendEntries immediately, then periodic heartbeats", () => {
   const cluster = new Cluster({ voters: 3 });
   cluster.timeout(1);
   cluster.deliver({ kind: "RequestPreVote" });
@@ -223,7 +223,7 @@ test("figure 2, leaders: a new leader is heard at once and then every heartbeat 
   }
 });
 
-test("figure 2, leaders: a command is handed to the state machine once a majority stores it, and not before", () => {
+test("figure 2, leaders: a command is applied only after a majority stores it", () => {
   const cluster = new Cluster({ voters: 3 });
   cluster.elect(1);
   cluster.propose(1, "x");
@@ -235,7 +235,7 @@ test("figure 2, leaders: a command is handed to the state machine once a majorit
   expect(applied()).toEqual(["", "x"]);
 });
 
-test("figure 2, leaders: a follower that lacks entries gets them all from nextIndex on", () => {
+test("figure 2, leaders: a lagging follower receives all entries starting at nextIndex", () => {
   const cluster = new Cluster({ voters: 3, pasts: { 1: { terms: [1, 1, 1] }, 2: { terms: [1, 1, 1] } } });
   cluster.isolate(3);
   cluster.elect(1);
@@ -247,7 +247,7 @@ test("figure 2, leaders: a follower that lacks entries gets them all from nextIn
   expect(cluster.raft(3).view.log.commitIndex).toBe(5);
 });
 
-test("figure 2, leaders: success raises matchIndex and nextIndex", () => {
+test("figure 2, leaders: a successful append advances matchIndex and nextIndex", () => {
   const solo = new Solo({ terms: [1] });
   solo.lead();
   solo.acknowledge(2, 2);
@@ -256,7 +256,7 @@ test("figure 2, leaders: success raises matchIndex and nextIndex", () => {
   expect([progress?.matchIndex, progress?.nextIndex]).toEqual([2, 3]);
 });
 
-test("figure 2, leaders: refusal lowers nextIndex and the append is tried again", () => {
+test("figure 2, leaders: a rejected append lowers nextIndex and is retried", () => {
   const solo = new Solo({ terms: [1, 1, 1] });
   solo.lead();
   const outcome = { kind: "rejected", previousIndex: 3, hint: { index: 1, term: 1 } } as const;
@@ -268,7 +268,7 @@ test("figure 2, leaders: refusal lowers nextIndex and the append is tried again"
   ]);
 });
 
-test("figure 2, leaders: commitIndex follows the majority of matchIndex in the current term", () => {
+test("figure 2, leaders: commitIndex advances to the majority matchIndex in the current term", () => {
   const solo = new Solo({ voters: 5 });
   solo.lead();
   solo.input((raft) => raft.propose(new Uint8Array(1)));
@@ -282,7 +282,7 @@ test("figure 2, leaders: commitIndex follows the majority of matchIndex in the c
 
 // Section 5.
 
-test("§5.1: terms only rise, one leader each; a leader cut off yields to a later one", () => {
+test("§5.1: a partitioned leader steps down when it sees a higher term", () => {
   const cluster = new Cluster({ voters: 3 });
   cluster.elect(1);
   cluster.isolate(1);
@@ -294,7 +294,7 @@ test("§5.1: terms only rise, one leader each; a leader cut off yields to a late
   expect([cluster.raft(1).view.role.kind, cluster.raft(1).view.term]).toEqual(["follower", 2]);
 });
 
-test("§5.2: timeouts are drawn anew from one to two times the election timeout, and differ between nodes", () => {
+test("§5.2: election timeouts are randomized between 1x and 2x, per reset and per node", () => {
   const drawn = new Set<number>();
   const solo = new Solo();
   for (let round = 1; round <= 300; round++) {
@@ -309,7 +309,7 @@ test("§5.2: timeouts are drawn anew from one to two times the election timeout,
   expect(new Set(cluster.up.map((node) => node.raft.deadline)).size).toBe(5);
 });
 
-test("§5.2: a split vote elects no leader and the next election decides", () => {
+test("§5.2: a split vote elects no leader, and the next election succeeds", () => {
   const cluster = new Cluster({ voters: 4 });
   for (const id of [1, 2]) cluster.timeout(id);
   cluster.deliver({ kind: "RequestPreVote" });
@@ -325,7 +325,7 @@ test("§5.2: a split vote elects no leader and the next election decides", () =>
   expect(cluster.raft(cluster.leader ?? 0).view.term).toBe(2);
 });
 
-test("§5.3: logs that agree at one entry agree on everything before, whatever was lost or repeated", () => {
+test("§5.3: divergent and empty follower logs converge to the leader's log", () => {
   const cluster = new Cluster({ voters: 3, pasts: { 2: { terms: [1, 1] }, 3: { terms: [1, 2, 2, 2] } } });
   cluster.elect(3);
   for (const text of ["a", "b"]) cluster.propose(3, text);
@@ -334,7 +334,7 @@ test("§5.3: logs that agree at one entry agree on everything before, whatever w
   expect(termsOf(cluster.raft(2).view)).toEqual(termsOf(cluster.raft(3).view));
 });
 
-test("§5.3: figure 7, every follower comes to have the leader's log", () => {
+test("§5.3: figure 7, every follower converges to the leader's log", () => {
   const leader = [1, 1, 1, 4, 4, 5, 5, 6, 6, 6];
   const followers: Record<string, readonly number[]> = {
     a: [1, 1, 1, 4, 4, 5, 5, 6, 6],
@@ -356,7 +356,7 @@ test("§5.3: figure 7, every follower comes to have the leader's log", () => {
   }
 });
 
-test("§5.3: a leader never overwrites or shortens its own log", () => {
+test("§5.3: a leader never overwrites or truncates its own log", () => {
   const solo = new Solo({ terms: [1, 1, 2] });
   solo.lead();
   const before = solo.terms;
@@ -367,7 +367,7 @@ test("§5.3: a leader never overwrites or shortens its own log", () => {
   expect(solo.terms.slice(0, before.length)).toEqual([...before]);
 });
 
-test("§5.4.1: votes go only to candidates whose log is at least as complete: by last term, then by length", () => {
+test("§5.4.1: a vote requires a log that is at least as up-to-date, by last term and then by length", () => {
   const candidates = [
     { lastLog: { index: 2, term: 2 }, granted: true },
     { lastLog: { index: 1, term: 3 }, granted: true },
@@ -385,7 +385,7 @@ test("§5.4.1: votes go only to candidates whose log is at least as complete: by
   }
 });
 
-test("§5.4.1: a candidate names the last entry of its log", () => {
+test("§5.4.1: vote requests carry the index and term of the candidate's last entry", () => {
   const solo = new Solo({ terms: [1, 2], hardState: { term: 5, vote: null } });
   solo.tick(2000);
   solo.step({ kind: "RequestPreVoteResponse", ...solo.from(2, 6), granted: true, campaignTerm: 6 });
@@ -399,7 +399,7 @@ test("§5.4.1: a candidate names the last entry of its log", () => {
   ]);
 });
 
-test("§5.4.2: an entry of an earlier term is committed only together with one of the leader's own", () => {
+test("§5.4.2: an entry of an earlier term commits only with an entry of the current term", () => {
   const solo = new Solo({ terms: [1, 2] });
   solo.lead();
   solo.acknowledge(2, 2);
@@ -408,7 +408,7 @@ test("§5.4.2: an entry of an earlier term is committed only together with one o
   expect(solo.raft.view.log.commitIndex).toBe(3);
 });
 
-test("§5.4.3: what was committed is in the log of every later leader", () => {
+test("§5.4.3: a committed entry is in the log of every later leader", () => {
   const cluster = new Cluster({ voters: 3 });
   cluster.elect(1);
   cluster.isolate(3);
@@ -425,7 +425,7 @@ test("§5.4.3: what was committed is in the log of every later leader", () => {
   expect(cluster.node(2).applied.map((entry) => textOf(entry.payload))).toEqual(["", "x", ""]);
 });
 
-test("§5.5: a repeated append to a follower that crashed or only lost its answer does no harm", () => {
+test("§5.5: a repeated append is idempotent, also after the follower restarts", () => {
   const cluster = new Cluster({ voters: 3 });
   cluster.elect(1);
   cluster.propose(1, "x");
@@ -437,7 +437,7 @@ test("§5.5: a repeated append to a follower that crashed or only lost its answe
   expect(termsOf(cluster.raft(2).view)).toEqual([1, 1]);
 });
 
-test("§5.6: while messages are much faster than the timeout, one leader stays", () => {
+test("§5.6: leadership is stable while message latency is far below the election timeout", () => {
   const cluster = new Cluster({ voters: 5 });
   cluster.runUntil(() => cluster.leader !== null, 3000);
   const { leader } = cluster;

@@ -38,7 +38,7 @@ function allVoters({ voters, outgoing }: (typeof halves)[number]): readonly numb
   return [...new Set([...voters, ...outgoing])];
 }
 
-test("M4 a value is agreed on by exactly the sets that decide", () => {
+test("M4 quorumValue returns the highest value that a quorum has reached", () => {
   for (const quorum of halves) {
     const voters = allVoters(quorum);
     for (const values of assignments(voters, [0, 1, 2])) {
@@ -51,7 +51,7 @@ test("M4 a value is agreed on by exactly the sets that decide", () => {
   }
 });
 
-test("M4 an election is won, lost or open as every way to end it says", () => {
+test("M4 tally reports won, lost or pending correctly for every combination of votes", () => {
   for (const quorum of halves) {
     const voters = allVoters(quorum);
     for (const answers of assignments(voters, [true, false, null])) {
@@ -70,7 +70,7 @@ test("M4 an election is won, lost or open as every way to end it says", () => {
   }
 });
 
-test("M4 two halves that decide always share a voter with each single half", () => {
+test("M4 a joint quorum intersects every majority of the old and the new configuration", () => {
   for (const quorum of halves) {
     for (const agree of subsets(allVoters(quorum))) {
       if (!decides(new Set(agree), quorum)) continue;
@@ -82,14 +82,14 @@ test("M4 two halves that decide always share a voter with each single half", () 
   }
 });
 
-test("M4 answers of learners and of nodes that are no members do not count", () => {
+test("M4 votes from learners and non-members do not count", () => {
   const quorum = { voters: [1, 2, 3], outgoing: [3, 4] };
   expect(tally(quorum, new Map([1, 3, 7, 8, 9].map((id) => [id, true])))).toBe("pending");
   expect(tally(quorum, new Map([7, 8, 9].map((id) => [id, false])))).toBe("pending");
   expect(tally(quorum, new Map([1, 3, 4].map((id) => [id, true])))).toBe("won");
 });
 
-test("M6 an empty set of voters decides nothing", () => {
+test("M6 an empty voter set has no quorum", () => {
   const empty = { voters: [], outgoing: [] };
   expect(() => quorumValue(empty, () => 1)).toThrow("no majority");
   expect(() => tally(empty, new Map())).toThrow("no majority");

@@ -1,4 +1,4 @@
-/** The round trip that a leader measures with its heartbeats, also over links that are slower than their interval. */
+/** The round-trip time that a leader measures with heartbeats, including on links slower than the heartbeat interval. */
 import { expect, test } from "bun:test";
 import { assert } from "../../src/lib/assert.ts";
 import { Solo } from "./solo.ts";
@@ -29,12 +29,12 @@ function roundTrips(delayMs: number, isLost: (round: number) => boolean = () => 
   return measured;
 }
 
-test("a round trip longer than the interval of heartbeats is measured, not taken for none", () => {
+test("a round-trip time longer than the heartbeat interval is measured correctly", () => {
   expect(roundTrips(30).at(-1)).toBe(30);
   expect(roundTrips(250).at(-1)).toBe(250);
 });
 
-test("lost heartbeats make no round trip longer", () => {
+test("lost heartbeats do not inflate the round-trip time", () => {
   const measured = new Set(roundTrips(30, (round) => round % 3 === 0));
   expect([...measured]).toEqual([null, 30]);
 });

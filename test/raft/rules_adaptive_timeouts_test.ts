@@ -1,4 +1,4 @@
-/** Where much is late, nodes wait longer for each other (rules E2, E5, E7 and P16), within bounds, and leases count on none of it (rule R4). */
+/** Repeated delays extend timeouts up to a limit (rules E2, E5, E7 and P16). Leases never rely on the extension (rule R4). */
 import { expect, test } from "bun:test";
 import type { Message } from "../../src/raft/mod.ts";
 import { testLimits } from "./harness.ts";
@@ -58,14 +58,14 @@ function givesPreVote(solo: Solo): boolean {
   return solo.answers(request).some((message) => message.kind === "RequestPreVoteResponse" && message.granted);
 }
 
-test("E7 a follower waits longer for a leader that is late again and again, and no longer than the bound", () => {
+test("E7 a follower extends its election timeout, up to a limit, if its leader is often late", () => {
   const patient = patienceOf(follower(lateMs));
   expect(patient).toBeGreaterThan(2 * timeoutMs);
   expect(patient).toBeLessThanOrEqual(1.5 * limits.silenceTimeoutsMax * timeoutMs);
   expect(patienceOf(follower())).toBeLessThanOrEqual(2 * timeoutMs);
 });
 
-test("E7 lateness is forgotten, and what happens once makes no election late", () => {
+test("E7 an extended timeout decays, and a single delay does not extend the timeout", () => {
   const calm = follower(lateMs);
   for (let round = 100; round < 500; round++) {
     calm.now += heartbeatMs;
@@ -78,7 +78,7 @@ test("E7 lateness is forgotten, and what happens once makes no election late", (
   expect(patienceOf(stalled)).toBeLessThanOrEqual(2 * timeoutMs);
 });
 
-test("E7 the silence between two leaders is no lateness", () => {
+test("E7 the gap between two leaders does not extend the election timeout", () => {
   const solo = new Solo({ limits });
   for (let term = 1; term < 20; term++) {
     solo.now += lateMs;
@@ -87,7 +87,7 @@ test("E7 the silence between two leaders is no lateness", () => {
   expect(patienceOf(solo)).toBeLessThanOrEqual(2 * timeoutMs);
 });
 
-test("E2 a patient follower gives no vote while it waits for its leader", () => {
+test("E2 a follower grants no vote until its extended timeout has elapsed", () => {
   for (const [gapMs, isPatient] of [
     [lateMs, true],
     [heartbeatMs, false],
@@ -100,14 +100,14 @@ test("E2 a patient follower gives no vote while it waits for its leader", () => 
   }
 });
 
-test("E5 a leader waits longer for followers whose answers are late, and steps down within the bound", () => {
+test("E5 a leader waits longer for slow followers, and still steps down within the limit", () => {
   const patient = patienceOf(leader(lateMs));
   expect(patient).toBeGreaterThan(2 * timeoutMs);
   expect(patient).toBeLessThanOrEqual((limits.silenceTimeoutsMax + 1) * timeoutMs);
   expect(patienceOf(leader())).toBeLessThanOrEqual(2 * timeoutMs);
 });
 
-test("R4 however patient nodes are, a lease ends before the least patient voter may give its vote", () => {
+test("R4 a lease expires before any voter may vote, regardless of extended timeouts", () => {
   const { clockRatioMax, leaseMarginMs } = testLimits;
   const solo = leader(lateMs);
   solo.tick(heartbeatMs);
@@ -127,7 +127,7 @@ test("R4 however patient nodes are, a lease ends before the least patient voter 
   }
 });
 
-test("X2 a follower whose own loop was late reads on before it campaigns, once", () => {
+test("X2 a follower with a stalled event loop postpones its campaign once to read pending messages", () => {
   const solo = follower();
   const runLate = (): void => {
     solo.now = solo.raft.deadline + lateMs;
@@ -143,7 +143,7 @@ test("X2 a follower whose own loop was late reads on before it campaigns, once",
   expect(solo.raft.view.role.kind).toBe("preCandidate");
 });
 
-test("P16 a disk that is slow costs no leadership, and one that hangs still does", () => {
+test("P16 a leader tolerates a slow disk but steps down if the disk hangs", () => {
   const solo = new Solo({ limits, autoDisk: false });
   solo.lead();
   const write = (ms: number): void => {
@@ -164,7 +164,7 @@ test("P16 a disk that is slow costs no leadership, and one that hangs still does
   expect(solo.now - hangsFrom).toBeLessThanOrEqual(2 * limits.campaignTimeoutsMax * timeoutMs + heartbeatMs);
 });
 
-test("E5 a leader that always runs late steps down, too, once no majority answers", () => {
+test("E5 a leader whose timers always fire late still steps down without a quorum", () => {
   const solo = new Solo();
   solo.lead();
   const { now } = solo;
@@ -172,7 +172,7 @@ test("E5 a leader that always runs late steps down, too, once no majority answer
   expect(solo.now - now).toBeLessThanOrEqual(3 * timeoutMs);
 });
 
-test("E2 a voter that waits longer for its leader than a candidate does answers that candidate as soon as it may", () => {
+test("E2 a voter with an extended timeout grants a pending pre-vote as soon as the timeout elapses", () => {
   const solo = follower(lateMs);
   const heardAt = solo.now;
   solo.now += timeoutMs;

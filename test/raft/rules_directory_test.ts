@@ -1,4 +1,4 @@
-/** Rule P13: a node that comes back on another data directory than the one that it is bound to is not counted, and stops. */
+/** Rule P13: a node that restarts with a data directory other than its bound one does not count toward a quorum, and stops. */
 import { expect, test } from "bun:test";
 import { entryChecksum } from "../../src/lib/checksum.ts";
 import { seededRandom } from "../../src/lib/random.ts";
@@ -59,7 +59,7 @@ function acknowledge(
   });
 }
 
-test("P13 a new cluster binds its voters to their directories, those that elected the leader in its second entry", () => {
+test("P13 a new cluster binds voters to their directories, starting with the second log entry", () => {
   const cluster = new Cluster({ voters: 5, directories: true });
   cluster.isolate(5);
   cluster.elect(1);
@@ -79,7 +79,7 @@ test("P13 a new cluster binds its voters to their directories, those that electe
   expect(cluster.node(2).applied.filter((entry) => entry.kind === "membership").length).toBe(entries.length + 1); // once and for all
 });
 
-test("P13 a follower that comes back on an empty directory is refused, and stops", () => {
+test("P13 a follower that restarts with an empty directory is rejected and stops", () => {
   const cluster = led({ voters: 3, directories: true });
   cluster.propose(1, "a");
   cluster.run(200);
@@ -95,7 +95,7 @@ test("P13 a follower that comes back on an empty directory is refused, and stops
   expect(directoriesAt(cluster, 2)).toBe("1:1000 2:2000");
 });
 
-test("P13 the leader dies when a wiped follower comes back: the other one knows, and nothing is lost", () => {
+test("P13 no committed entry is lost if the leader crashes as a wiped follower rejoins", () => {
   for (const restarted of [false, true]) {
     const cluster = led({ voters: 3, directories: true });
     cluster.isolate(2);
@@ -119,7 +119,7 @@ test("P13 the leader dies when a wiped follower comes back: the other one knows,
   }
 });
 
-test("P13 the directory that was wiped is the one that counts when it is put back", () => {
+test("P13 a follower counts again once its original directory is restored", () => {
   const solo = leading();
   acknowledge(solo, { peer: 3, directory: 99, matchIndex: 1 });
   solo.input((raft) => raft.propose(new Uint8Array(1)));
@@ -127,7 +127,7 @@ test("P13 the directory that was wiped is the one that counts when it is put bac
   expect(solo.raft.view.log.commitIndex).toBe(solo.raft.view.log.lastIndex);
 });
 
-test("P13 no acknowledgement, heartbeat, chunk or question of another directory counts, and each is refused", () => {
+test("P13 the leader rejects responses and read requests from the wrong directory", () => {
   const solo = leading();
   const { term, log } = solo.raft.view;
   solo.input((raft) => raft.propose(new Uint8Array(1)));
@@ -152,7 +152,7 @@ test("P13 no acknowledgement, heartbeat, chunk or question of another directory 
   expect(solo.raft.view.role.kind).toBe("follower"); // its answers keep no leader
 });
 
-test("P13 no vote and no pre-vote of another directory counts", () => {
+test("P13 votes and pre-votes from the wrong directory do not count", () => {
   const solo = new Solo({ directory: 10, membership: boundTo(1, 2, 3) });
   solo.tick(solo.raft.deadline - solo.now);
   const preVote = { kind: "RequestPreVoteResponse", campaignTerm: 1, granted: true } as const;
@@ -166,7 +166,7 @@ test("P13 no vote and no pre-vote of another directory counts", () => {
   expect(solo.raft.view.role.kind).toBe("leader");
 });
 
-test("P13 a candidate on another directory gets no vote, and its term is not taken", () => {
+test("P13 a candidate with the wrong directory gets no vote, and its term is ignored", () => {
   const solo = new Solo({ directory: 10, membership: boundTo(1, 2, 3) });
   const lastLog = { index: 9, term: 9 };
   for (const directory of [31, 0]) {
@@ -182,7 +182,7 @@ test("P13 a candidate on another directory gets no vote, and its term is not tak
   expect([solo.raft.view.term, solo.raft.view.vote]).toEqual([9, 3]);
 });
 
-test("P13 a binding that is not committed counts no other directory, refuses no node, and gives way to a leader", () => {
+test("P13 an uncommitted binding ignores other directories, and a new leader can overwrite it", () => {
   const solo = new Solo({ directory: 10 });
   const binding = membershipEntry({ index: 1, term: 1 }, boundTo(1, 2, 3));
   const first = append(solo.from(2, 1, 20), { previous: { index: 0, term: 0 } });
@@ -199,7 +199,7 @@ test("P13 a binding that is not committed counts no other directory, refuses no 
   expect([solo.raft.view.membership.directories.length, solo.raft.view.log.lastIndex]).toEqual([0, 1]);
 });
 
-test("P13 what is committed is not overwritten from another directory, nor does any node obey a removal or TimeoutNow from there", () => {
+test("P13 a committed binding rejects appends, removals and TimeoutNow from another directory", () => {
   const solo = new Solo({ directory: 10 });
   const binding = membershipEntry({ index: 1, term: 1 }, boundTo(1, 2, 3));
   const first = append(solo.from(2, 1, 20), { previous: { index: 0, term: 0 }, commitIndex: 1 });
@@ -215,7 +215,7 @@ test("P13 what is committed is not overwritten from another directory, nor does 
   expect([solo.raft.view.term, solo.raft.view.log.lastIndex, solo.raft.view.isRemoved]).toEqual([1, 1, false]);
 });
 
-test("P13 two directories of one voter are seen before it is bound: the first one counts", () => {
+test("P13 only the first directory counts if an unbound voter acknowledges from two", () => {
   const solo = leading(boundTo(1)); // node 2 has voted on directory 20, and is bound to it
   expect(solo.raft.view.membership.directories).toEqual(boundTo(1, 2).directories);
   solo.input((raft) => raft.propose(new Uint8Array(1)));
@@ -226,7 +226,7 @@ test("P13 two directories of one voter are seen before it is bound: the first on
   expect(solo.raft.view.membership.directories).toEqual(boundTo(1, 2, 3).directories);
 });
 
-test("P13 two directories of one voter answer one campaign: the first one counts", () => {
+test("P13 only the first directory counts if a voter responds to one election from two", () => {
   const solo = new Solo({ directory: 10, voters: 5 });
   solo.tick(solo.raft.deadline - solo.now);
   for (const peer of [2, 3]) {
@@ -255,7 +255,7 @@ test("P13 a snapshot carries the bindings to nodes that missed them", () => {
   expect([cluster.leader, [...cluster.refused]]).toEqual([null, [3]]);
 });
 
-test("P13 a learner may begin anew on another directory; it is bound by the entry that makes it a voter", () => {
+test("P13 a learner may restart with a new directory and is bound on promotion", () => {
   const cluster = led({ voters: 3, spares: 1, directories: true });
   change(cluster, 1, [1, 2, 3], [4]);
   cluster.run(500);
@@ -271,7 +271,7 @@ test("P13 a learner may begin anew on another directory; it is bound by the entr
   expect([...cluster.refused]).toEqual([4]);
 });
 
-test("P13 a binding under way holds up no change, and a change none", () => {
+test("P13 an uncommitted binding does not block a membership change, which includes new bindings", () => {
   const solo = new Solo({ directory: 10 });
   solo.tick(solo.raft.deadline - solo.now);
   solo.step({ kind: "RequestPreVoteResponse", ...solo.from(2, 1, 20), campaignTerm: 1, granted: true });
@@ -291,7 +291,7 @@ test("P13 a binding under way holds up no change, and a change none", () => {
   expect(second).toMatchObject({ ok: false, reason: "changing" });
 });
 
-test("P13 a change of members keeps the bindings of members that are away", () => {
+test("P13 a membership change keeps the bindings of members that are down", () => {
   const cluster = led({ voters: 4, directories: true });
   cluster.crash(4);
   cluster.crash(1);
@@ -305,7 +305,7 @@ test("P13 a change of members keeps the bindings of members that are away", () =
   expect(directoriesAt(cluster, 2)).toBe("1:1000 2:2000 4:4000");
 });
 
-test("P13 no node stops for a refusal of another directory, nor for that of one mistaken node", () => {
+test("P13 a node does not stop on a rejection of another directory or from one mistaken peer", () => {
   const refusal = (solo: Solo, from: number, refused: number): boolean => {
     solo.step({ kind: "DirectoryRefused", ...solo.from(from, 1, 7), refused });
     return solo.raft.isRefused;
@@ -318,7 +318,7 @@ test("P13 no node stops for a refusal of another directory, nor for that of one 
   expect(elsewhere.raft.isRefused).toBe(true); // its own log knows
 });
 
-test("P13 a node that its log binds to another directory neither campaigns nor votes", () => {
+test("P13 a node whose log binds it to another directory neither campaigns nor votes", () => {
   const solo = new Solo({ directory: 11 });
   const binding = membershipEntry({ index: 1, term: 1 }, boundTo(1, 2, 3));
   const first = append(solo.from(2, 1, 20), { previous: { index: 0, term: 0 } });
@@ -332,7 +332,7 @@ test("P13 a node that its log binds to another directory neither campaigns nor v
   expect([preVote, vote]).toMatchObject([{ granted: false }, { granted: false }]);
 });
 
-test("P13 whichever nodes are wiped, whenever, among crashes: what is committed stays, or no node leads", () => {
+test("P13 wiping a node during random crashes and partitions loses no committed entry", () => {
   for (let seed = 1; seed <= 24; seed++) {
     const random = seededRandom(seed);
     const cluster = new Cluster({ voters: 3 + 2 * (seed % 2), directories: true, seed });

@@ -1,10 +1,10 @@
-/** Rules P2, P8 and P16 where a disk hangs: which node leads, and what is acknowledged meanwhile. */
+/** Rules P2, P8 and P16 with a hung disk: leadership and acknowledgements. */
 import { expect, test } from "bun:test";
 import { Cluster, testLimits } from "./harness.ts";
 
 const { electionTimeoutMs } = testLimits;
 
-test("P16 a leader whose disk hangs loses leadership, and the others take writes within five timeouts", () => {
+test("P16 a leader whose disk hangs steps down, and writes resume within five timeouts", () => {
   for (let seed = 1; seed <= 20; seed++) {
     const cluster = new Cluster({ voters: 3, seed });
     cluster.elect(1);
@@ -30,7 +30,7 @@ test("P16 a leader whose disk hangs loses leadership, and the others take writes
   }
 });
 
-test("P16 a disk that is slow but works does not cost leadership", () => {
+test("P16 a leader with a slow but working disk stays leader", () => {
   const cluster = new Cluster({ voters: 3 });
   cluster.elect(1);
   cluster.node(1).autoDisk = false;
@@ -44,7 +44,7 @@ test("P16 a disk that is slow but works does not cost leadership", () => {
   expect(cluster.raft(1).view.term).toBe(1);
 });
 
-test("P16 an idle disk is no disk that hangs", () => {
+test("P16 an idle disk is not treated as hung", () => {
   const cluster = new Cluster({ voters: 3 });
   cluster.elect(1);
   cluster.node(1).autoDisk = false;
@@ -54,7 +54,7 @@ test("P16 an idle disk is no disk that hangs", () => {
   expect(cluster.leader).toBe(1);
 });
 
-test("P16 a follower whose disk hangs delays nothing, acknowledges nothing and cannot be elected", () => {
+test("P16 a follower whose disk hangs does not delay commits, acknowledge entries or win elections", () => {
   const cluster = new Cluster({ voters: 3 });
   cluster.elect(1);
   cluster.node(3).autoDisk = false;

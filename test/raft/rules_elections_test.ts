@@ -13,7 +13,7 @@ function granted(messages: readonly Message[]): boolean {
   );
 }
 
-test("E1 an empty log after a compacted prefix ends where that prefix ends", () => {
+test("E1 a fully compacted log uses the last compacted entry in elections", () => {
   const restored = { compacted: { index: 100, term: 3 }, hardState: { term: 3, vote: null } };
   const candidates = [
     { lastLog: { index: 50, term: 3 }, wins: false },
@@ -31,7 +31,7 @@ test("E1 an empty log after a compacted prefix ends where that prefix ends", () 
   expect(request?.kind === "RequestPreVote" && request.lastLog).toEqual({ index: 100, term: 3 });
 });
 
-test("E2 while the leader is heard, no node takes the term of a node that campaigns, not even the leader", () => {
+test("E2 while the leader is active, all nodes ignore the higher term of a candidate", () => {
   const cluster = new Cluster({ voters: 3 });
   cluster.elect(1);
   for (let i = 0; i < 200; i++) {
@@ -45,7 +45,7 @@ test("E2 while the leader is heard, no node takes the term of a node that campai
   expect(cluster.leader).toBe(1);
 });
 
-test("E2 ends one election timeout after the leader was last heard", () => {
+test("E2 a follower grants votes again one election timeout after the last leader contact", () => {
   for (const [silence, heard] of [
     [999, true],
     [1000, false],
@@ -61,7 +61,7 @@ test("E2 ends one election timeout after the leader was last heard", () => {
   }
 });
 
-test("E2 a leader whose quorum has been silent for a timeout listens to candidates again", () => {
+test("E2 a leader grants votes again after one timeout without quorum contact", () => {
   const solo = new Solo();
   solo.lead();
   solo.now += 1000;
@@ -70,7 +70,7 @@ test("E2 a leader whose quorum has been silent for a timeout listens to candidat
   ).toBe(true);
 });
 
-test("E2 a follower of the leader of a term gives no vote in it", () => {
+test("E2 a follower grants no vote in a term that already has a leader", () => {
   const solo = new Solo();
   solo.step(append(solo.from(2, 1), { previous: none }));
   expect(solo.raft.view.vote).toBeNull();
@@ -80,7 +80,7 @@ test("E2 a follower of the leader of a term gives no vote in it", () => {
   );
 });
 
-test("E3 a pre-vote changes nothing at the node that is asked", () => {
+test("E3 a pre-vote request does not change the receiver's state", () => {
   const solo = new Solo({ terms: [1], autoDisk: false });
   const { term, vote } = solo.raft.view;
   const { deadline } = solo.raft;
@@ -95,7 +95,7 @@ test("E3 a pre-vote changes nothing at the node that is asked", () => {
   expect(solo.writes).toEqual([]);
 });
 
-test("E3 asking for pre-votes changes neither term nor vote and forgets the leader", () => {
+test("E3 a pre-candidate keeps its term and vote, and clears its leader", () => {
   const solo = new Solo({ autoDisk: false });
   solo.step({ kind: "Heartbeat", ...solo.from(2, 1), commitIndex: 0, round: 1, session: 1 });
   solo.complete();
@@ -106,7 +106,7 @@ test("E3 asking for pre-votes changes neither term nor vote and forgets the lead
   expect(solo.writes).toEqual([]);
 });
 
-test("E3 pre-votes that come late or twice do not count as votes", () => {
+test("E3 late or duplicate pre-votes do not count as votes", () => {
   const cluster = new Cluster({ voters: 5 });
   cluster.timeout(1);
   cluster.deliver({ kind: "RequestPreVote" });
@@ -119,7 +119,7 @@ test("E3 pre-votes that come late or twice do not count as votes", () => {
   expect(cluster.raft(1).view.role.kind).toBe("candidate"); // two real votes of five
 });
 
-test("E3 a pre-vote counts only for the campaign that it names", () => {
+test("E3 a pre-vote counts only for its campaign term", () => {
   const solo = new Solo({ hardState: { term: 4, vote: null } });
   solo.tick(2000);
   for (const campaignTerm of [4, 6]) {
@@ -130,7 +130,7 @@ test("E3 a pre-vote counts only for the campaign that it names", () => {
   expect(solo.raft.view.role.kind).toBe("candidate");
 });
 
-test("E3 the votes of an earlier campaign are forgotten", () => {
+test("E3 pre-votes from an earlier campaign are discarded", () => {
   const solo = new Solo({ voters: 5 });
   for (const peer of [2, 3]) {
     solo.tick(2000);
@@ -139,7 +139,7 @@ test("E3 the votes of an earlier campaign are forgotten", () => {
   expect(solo.raft.view.role.kind).toBe("preCandidate");
 });
 
-test("E4 a node with a higher term is freed by one election", () => {
+test("E4 a node with a higher term rejoins after one election", () => {
   const past = { terms: [5], term: 5 };
   const cluster = new Cluster({ voters: 3, pasts: { 1: past, 2: past, 3: { terms: [5], term: 9 } } });
   cluster.isolate(3);
@@ -154,7 +154,7 @@ test("E4 a node with a higher term is freed by one election", () => {
   expect(cluster.raft(3).view.log.commitIndex).toBe(4);
 });
 
-test("E4 appends, heartbeats, votes and pre-votes of a past term are answered with ours", () => {
+test("E4 appends, heartbeats, votes and pre-votes with a stale term get the current term in response", () => {
   const past = 3;
   const messages = (solo: Solo): readonly Message[] => [
     append(solo.from(2, past), { previous: none }),
@@ -171,7 +171,7 @@ test("E4 appends, heartbeats, votes and pre-votes of a past term are answered wi
   }
 });
 
-test("E5 a leader cut off steps down within two timeouts, gives up its reads and commits nothing", () => {
+test("E5 a partitioned leader steps down within two timeouts, fails its reads and commits nothing", () => {
   const cluster = new Cluster({ voters: 5, learners: 1 });
   cluster.elect(1);
   cluster.run(500);
@@ -185,7 +185,7 @@ test("E5 a leader cut off steps down within two timeouts, gives up its reads and
   expect(cluster.readIndex(1, token)).toBeNull();
 });
 
-test("E5 a leader that sends and gets no answers steps down in the middle of its work", () => {
+test("E5 a leader that gets no responses steps down even while it is replicating", () => {
   const cluster = new Cluster({ voters: 3, limits: { inflightMessagesMax: 1000 } });
   cluster.elect(1);
   cluster.run(300);
@@ -197,7 +197,7 @@ test("E5 a leader that sends and gets no answers steps down in the middle of its
   expect(cluster.raft(1).view.role.kind).not.toBe("leader");
 });
 
-test("E5 a leader with a quorum stays, whichever others are away", () => {
+test("E5 a leader with a quorum stays leader while other nodes are unreachable", () => {
   const cluster = new Cluster({ voters: 5, learners: 1 });
   cluster.elect(1);
   cluster.partition([1, 2, 3], [4, 5, 6]);
@@ -205,7 +205,7 @@ test("E5 a leader with a quorum stays, whichever others are away", () => {
   expect([cluster.leader, cluster.raft(1).view.term]).toEqual([1, 1]);
 });
 
-test("X2 a leader that could not run for long asks again before it steps down for lack of answers", () => {
+test("X2 after a long pause, a leader sends heartbeats again before it steps down", () => {
   const solo = new Solo();
   solo.lead();
   solo.tick(100 * testLimits.electionTimeoutMs);
@@ -234,7 +234,7 @@ test("E6 partial connectivity does not livelock", () => {
   }
 });
 
-test("E7 a leader of a past term does not keep followers from campaigning", () => {
+test("E7 a leader with a stale term does not prevent followers from campaigning", () => {
   const solo = new Solo({ hardState: { term: 5, vote: null } });
   for (let ms = 0; ms <= 2000; ms += 100) {
     solo.tick(100);
@@ -244,7 +244,7 @@ test("E7 a leader of a past term does not keep followers from campaigning", () =
   expect(solo.raft.view.role.kind).toBe("preCandidate");
 });
 
-test("E7 a candidate that is refused buys no time, whatever term it brings", () => {
+test("E7 a rejected vote request does not reset the election timer, even with a higher term", () => {
   const solo = new Solo({ terms: [3] });
   const { deadline } = solo.raft;
   solo.tick(900);
@@ -254,7 +254,7 @@ test("E7 a candidate that is refused buys no time, whatever term it brings", () 
   expect(solo.raft.deadline).toBe(deadline);
 });
 
-test("E7 a vote that is granted and a leader that is heard buy time", () => {
+test("E7 a granted vote or a message from the leader resets the election timer", () => {
   const messages: ((solo: Solo) => Message)[] = [
     (solo) => ({ kind: "RequestVote", ...solo.from(2, 4), lastLog: { index: 1, term: 3 }, transfer: false }),
     (solo) => ({ kind: "Heartbeat", ...solo.from(2, 3), commitIndex: 0, round: 1, session: 1 }),
@@ -268,7 +268,7 @@ test("E7 a vote that is granted and a leader that is heard buy time", () => {
   }
 });
 
-test("E7 a leader that steps down waits a fresh timeout", () => {
+test("E7 a leader that steps down resets its election timer", () => {
   const solo = new Solo();
   solo.lead();
   while (solo.raft.view.role.kind === "leader") solo.tick(testLimits.heartbeatMs);
@@ -276,7 +276,7 @@ test("E7 a leader that steps down waits a fresh timeout", () => {
   expect(solo.raft.deadline).toBeGreaterThanOrEqual(solo.now + 1000);
 });
 
-test("E7 a vote for itself that becomes durable late does not count in another term", () => {
+test("E7 a self-vote that is persisted late does not count in a later term", () => {
   const solo = new Solo({ autoDisk: false });
   const win = (term: number): void =>
     solo.step({ kind: "RequestPreVoteResponse", ...solo.from(2, term), campaignTerm: term, granted: true });
@@ -292,7 +292,7 @@ test("E7 a vote for itself that becomes durable late does not count in another t
   expect(solo.raft.view.role.kind).toBe("leader");
 });
 
-test("E7 a vote for itself that becomes durable after the election was lost changes nothing", () => {
+test("E7 a self-vote that is persisted after the election was lost has no effect", () => {
   const solo = new Solo({ autoDisk: false });
   solo.tick(2000);
   solo.step({ kind: "RequestPreVoteResponse", ...solo.from(2, 1), campaignTerm: 1, granted: true });
@@ -301,7 +301,7 @@ test("E7 a vote for itself that becomes durable after the election was lost chan
   expect([solo.raft.view.role.kind, solo.raft.view.leader]).toEqual(["follower", 3]);
 });
 
-test("E7 an election that a majority refused is over, and no sooner", () => {
+test("E7 a candidate reverts to follower only once a majority has rejected it", () => {
   const solo = new Solo({ voters: 5 });
   solo.tick(2000);
   for (const peer of [2, 3])
@@ -315,7 +315,7 @@ test("E7 an election that a majority refused is over, and no sooner", () => {
   expect(solo.raft.view.role.kind).toBe("follower");
 });
 
-test("E8 a learner never campaigns, but votes when it is asked", () => {
+test("E8 a learner never campaigns but responds to vote requests", () => {
   const solo = new Solo({ learner: true });
   solo.step({ kind: "Heartbeat", ...solo.from(2, 1), commitIndex: 0, round: 1, session: 1 });
   solo.take();
@@ -327,7 +327,7 @@ test("E8 a learner never campaigns, but votes when it is asked", () => {
   expect(granted(solo.answers(request))).toBe(true);
 });
 
-test("E8 votes of learners and of nodes that are no members do not count", () => {
+test("E8 votes from learners and non-members do not count", () => {
   const cluster = new Cluster({ voters: 3, learners: 2 });
   cluster.partition([1, 4, 5], [2, 3]);
   cluster.timeout(1);

@@ -27,7 +27,7 @@ function appendsTo(cluster: Cluster, to: number): readonly Message[] {
   );
 }
 
-test("L10 a probe is one append at a time until the logs are known to agree", () => {
+test("L10 the leader probes with one append at a time until the logs match", () => {
   const cluster = new Cluster({ voters: 3, limits });
   cluster.isolate(2);
   cluster.elect(1);
@@ -46,7 +46,7 @@ test("L10 a probe is one append at a time until the logs are known to agree", ()
   expect(appendsTo(cluster, 2).length).toBe(4);
 });
 
-test("L10 a full window pauses the stream, and every acknowledgement moves it on", () => {
+test("L10 a full window pauses replication, and each acknowledgement advances the window", () => {
   const cluster = streaming();
   proposeMany(cluster, 10);
   expect(appendsTo(cluster, 2).length).toBe(4);
@@ -58,7 +58,7 @@ test("L10 a full window pauses the stream, and every acknowledgement moves it on
   expect(termsOf(cluster.raft(2).view).length).toBe(11);
 });
 
-test("L10 the window is bounded in bytes, too, but always takes one append", () => {
+test("L10 the window has a byte limit but always admits one append", () => {
   const cluster = new Cluster({ voters: 3, limits: { inflightBytesMax: 10, appendBytesMax: 1 } });
   cluster.elect(1);
   for (let i = 0; i < 3; i++) cluster.propose(1, "x".repeat(6));
@@ -71,7 +71,7 @@ test("L10 the window is bounded in bytes, too, but always takes one append", () 
   expect(termsOf(cluster.raft(2).view).length).toBe(6);
 });
 
-test("L10 the window counts what it holds", () => {
+test("L10 the window tracks the number and size of in-flight appends", () => {
   const inflights = new Inflights(2, 100);
   inflights.add({ lastIndex: 3, bytes: 10 });
   inflights.add({ lastIndex: 5, bytes: 10 });
@@ -86,7 +86,7 @@ test("L10 the window counts what it holds", () => {
   expect([inflights.full, inflights.length]).toEqual([false, 0]);
 });
 
-test("L10 a window that was lost as a whole is sent again within two heartbeats", () => {
+test("L10 a completely lost window is resent within two heartbeats", () => {
   const cluster = streaming();
   proposeMany(cluster, 10);
   cluster.take({ to: 2, kind: "AppendEntries" });
@@ -96,7 +96,7 @@ test("L10 a window that was lost as a whole is sent again within two heartbeats"
   expect(termsOf(cluster.raft(2).view).length).toBe(11);
 });
 
-test("L10 a window whose acknowledgements were lost goes on within two heartbeats", () => {
+test("L10 replication resumes within two heartbeats if all acknowledgements are lost", () => {
   const cluster = streaming();
   proposeMany(cluster, 10);
   cluster.deliver({ to: 2 });
@@ -105,7 +105,7 @@ test("L10 a window whose acknowledgements were lost goes on within two heartbeat
   expect(cluster.progress(1, 2).matchIndex).toBe(11);
 });
 
-test("L10 an append lost in the middle of the window is refused after the gap and sent again at once", () => {
+test("L10 an append lost in the middle of the window is resent as soon as the next is rejected", () => {
   const cluster = streaming();
   proposeMany(cluster, 4);
   const lost = appendsTo(cluster, 2)[1];
@@ -114,7 +114,7 @@ test("L10 an append lost in the middle of the window is refused after the gap an
   expect(termsOf(cluster.raft(2).view).length).toBe(5);
 });
 
-test("L10 a lost probe is repeated after a heartbeat is answered, not before", () => {
+test("L10 a lost probe is resent only after a heartbeat response", () => {
   const cluster = new Cluster({ voters: 3 });
   cluster.timeout(1);
   cluster.deliver({ kind: "RequestPreVote" });
@@ -128,7 +128,7 @@ test("L10 a lost probe is repeated after a heartbeat is answered, not before", (
   expect(termsOf(cluster.raft(2).view)).toEqual([1, 1]);
 });
 
-test("L10 the rounds of reads repeat no probe and suspect no window", () => {
+test("L10 heartbeat rounds for reads do not trigger retransmission of probes or windows", () => {
   for (const state of ["probe", "replicate"] as const) {
     const cluster = new Cluster({ voters: 3 });
     cluster.elect(1);
@@ -153,7 +153,7 @@ test("L10 the rounds of reads repeat no probe and suspect no window", () => {
   }
 });
 
-test("L10 a follower that is away costs one probe, however much is proposed", () => {
+test("L10 in-flight appends to an unreachable follower stay bounded", () => {
   const cluster = streaming();
   cluster.isolate(2);
   proposeMany(cluster, 100);
@@ -166,7 +166,7 @@ test("L10 a follower that is away costs one probe, however much is proposed", ()
   expect(cluster.progress(1, 2).matchIndex).toBe(101);
 });
 
-test("L10 entries that left the memory are read from disk, for followers and to apply", () => {
+test("L10 entries evicted from memory are read from disk to replicate and apply them", () => {
   const cluster = new Cluster({ voters: 3, limits: { tailBytesMax: 20, appendBytesMax: 30 } });
   cluster.isolate(3);
   cluster.elect(1);
@@ -194,7 +194,7 @@ test("L10 only the newest entries stay in memory", () => {
   expect(solo.diskReads).toBe(1); // node 3 lags far
 });
 
-test("L10 entries that the own disk does not have stay in memory, applied or not", () => {
+test("L10 entries stay in memory until they are on the local disk, even if already applied", () => {
   const cluster = new Cluster({ voters: 4, learners: 1, limits: { tailBytesMax: 20 } });
   cluster.isolate(5);
   cluster.elect(1);
@@ -209,7 +209,7 @@ test("L10 entries that the own disk does not have stay in memory, applied or not
   expect(cluster.node(5).applied.length).toBe(21);
 });
 
-test("L11 what a follower said before its restart no longer counts", () => {
+test("L11 acknowledgements from before a follower's restart are ignored", () => {
   const cluster = new Cluster({ voters: 3 });
   cluster.elect(1);
   for (let i = 0; i < 5; i++) cluster.propose(1, `${i}`);
@@ -233,7 +233,7 @@ test("L11 what a follower said before its restart no longer counts", () => {
   expect(cluster.progress(1, 3).matchIndex).toBe(6);
 });
 
-test("L11 answers of another session, an older incarnation, or a node that is no member do not count", () => {
+test("L11 responses from another session, an older incarnation or a non-member are ignored", () => {
   const solo = new Solo();
   solo.lead();
   const answer = (from: number, session: number, boot: number): void =>
@@ -253,7 +253,7 @@ test("L11 answers of another session, an older incarnation, or a node that is no
   expect(solo.raft.view.log.commitIndex).toBe(1);
 });
 
-test("L11 answers to an earlier term of the same leader do not count", () => {
+test("L11 responses from an earlier term of the same leader are ignored", () => {
   const cluster = new Cluster({ voters: 3 });
   cluster.elect(1);
   cluster.propose(1, "x");
@@ -270,7 +270,7 @@ test("L11 answers to an earlier term of the same leader do not count", () => {
   expect([cluster.progress(1, 2).matchIndex, cluster.raft(1).view.log.commitIndex]).toEqual([0, 1]);
 });
 
-test("L12 beyond the bound proposals are refused for certain, and never appear", () => {
+test("L12 proposals beyond the limit of uncommitted bytes are rejected and never applied", () => {
   const cluster = new Cluster({ voters: 3, limits: { uncommittedBytesMax: 100 } });
   cluster.elect(1);
   cluster.isolate(1);
@@ -288,7 +288,7 @@ test("L12 beyond the bound proposals are refused for certain, and never appear",
   expect(cluster.propose(1, "more").ok).toBe(true); // what is committed makes room
 });
 
-test("L12 a million proposals without a quorum cost no memory", () => {
+test("L12 the log stays bounded under a million proposals without a quorum", () => {
   const solo = new Solo({ limits: { uncommittedBytesMax: 1000 } });
   solo.lead();
   const payload = payloadOf("0123456789");
@@ -297,7 +297,7 @@ test("L12 a million proposals without a quorum cost no memory", () => {
   expect([accepted, solo.raft.view.log.lastIndex]).toEqual([100, 101]);
 });
 
-test("L12 one payload always fits, and the empty entry of a term needs no room", () => {
+test("L12 the limit admits one payload of any size and does not count the no-op entry", () => {
   const solo = new Solo({ limits: { uncommittedBytesMax: 1 } });
   solo.lead();
   expect(solo.raft.view.log.lastIndex).toBe(1);

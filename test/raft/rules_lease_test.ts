@@ -1,4 +1,4 @@
-/** Rules R4 to R7: reads that a leader answers from its lease, and what keeps others from being elected meanwhile. */
+/** Rules R4 to R7: lease reads, and the voting restrictions that protect the lease. */
 import { expect, test } from "bun:test";
 import type { Message, NodeId } from "../../src/raft/mod.ts";
 import { Cluster, testLimits } from "./harness.ts";
@@ -38,7 +38,7 @@ function lastRound(messages: readonly Message[]): number {
   return Math.max(...messages.map((message) => (message.kind === "Heartbeat" ? message.round : 0)));
 }
 
-test("R4 a lease answers at once, and only until a timeout by the slowest clock after its round began", () => {
+test("R4 a lease serves reads immediately and expires after one timeout, less clock drift", () => {
   const cluster = leaderWithLease();
   expect(leaseRead(cluster)).toBe(1);
   expect(cluster.pool).toEqual([]); // no round was needed
@@ -51,7 +51,7 @@ test("R4 a lease answers at once, and only until a timeout by the slowest clock 
   expect(leaseRead(cluster)).toBe(1);
 });
 
-test("R4 the lease is counted from when the round was sent, not from when its answers came", () => {
+test("R4 a lease starts when the heartbeat round is sent, not when the responses arrive", () => {
   const solo = new Solo({ voters: 3 });
   solo.lead();
   solo.acknowledge(2, 1);
@@ -68,7 +68,7 @@ test("R4 the lease is counted from when the round was sent, not from when its an
   expect(solo.reads.length).toBe(1);
 });
 
-test("R4 one follower of four is no quorum, and a round without answers gives no lease", () => {
+test("R4 a heartbeat round grants no lease until a quorum responds", () => {
   const solo = new Solo({ voters: 5 });
   solo.lead();
   for (const peer of [2, 3]) solo.acknowledge(peer, 1);
@@ -83,7 +83,7 @@ test("R4 one follower of four is no quorum, and a round without answers gives no
   expect(solo.reads.map((read) => read.token)).toEqual([3]); // the others wait for the rounds that began with them
 });
 
-test("R4 acknowledgements right before a partition: no lease when another can lead", () => {
+test("R4 a partitioned leader's lease expires before a new leader is elected", () => {
   const cluster = leaderWithLease();
   cluster.isolate(1);
   cluster.runUntil(() => cluster.up.some((node) => node.id !== 1 && node.raft.leadsAndKnows), 10_000);
@@ -93,7 +93,7 @@ test("R4 acknowledgements right before a partition: no lease when another can le
   expect(leaseRead(cluster)).not.toBe(1);
 });
 
-test("R4 however many rounds reads make, the newest that was answered counts", () => {
+test("R4 the latest acknowledged round renews the lease, even after many read rounds", () => {
   const cluster = leaderWithLease();
   for (let i = 0; i < 2000; i++) {
     cluster.advance(1);
@@ -103,7 +103,7 @@ test("R4 however many rounds reads make, the newest that was answered counts", (
   }
 });
 
-test("R1 R4 without a committed entry of its own term a leader has no lease", () => {
+test("R1 R4 a leader has no lease until it commits an entry of its own term", () => {
   const solo = new Solo({ terms: [1, 1] });
   solo.lead();
   solo.tick(100);
@@ -115,7 +115,7 @@ test("R1 R4 without a committed entry of its own term a leader has no lease", ()
   expect(solo.reads).toEqual([{ token: 2, index: 3 }]);
 });
 
-test("R4 another term does not release a voter from what it promised the leader that it heard", () => {
+test("R4 a voter honours the leader's lease even after it moves to a higher term", () => {
   const cluster = leaderWithLease();
   const promisedAt = cluster.now;
   // An answer of long ago brings node 2 into a term without a leader.
@@ -135,7 +135,7 @@ test("R4 another term does not release a voter from what it promised the leader 
   expect(cluster.raft(2).view).toMatchObject({ term: 6, vote: 3 });
 });
 
-test("R4 followers ask the leader for its lease, and need no round then", () => {
+test("R4 a lease read on a follower uses the leader's lease and needs no heartbeat round", () => {
   const cluster = leaderWithLease();
   cluster.propose(1, "x=1");
   cluster.deliver();
@@ -146,7 +146,7 @@ test("R4 followers ask the leader for its lease, and need no round then", () => 
   expect(cluster.readIndex(2, token)).toBe(2);
 });
 
-test("R4 an answer by lease does not settle reads that trust no clock", () => {
+test("R4 a lease-based ReadIndex response does not confirm reads that require a quorum round", () => {
   const solo = new Solo();
   solo.step(append(solo.from(2, 1), { previous: none, terms: [1] }));
   solo.take();
@@ -163,7 +163,7 @@ test("R4 an answer by lease does not settle reads that trust no clock", () => {
   expect(solo.reads.map((read) => read.token)).toEqual([2, 3, 1]);
 });
 
-test("R5 a transfer ends leases for the rest of the term, whatever becomes of it", () => {
+test("R5 a leadership transfer disables leases for the rest of the term", () => {
   // The script of etcd#12704: the target gets its TimeoutNow, the others still answer, and the leader is cut off.
   const cluster = leaderWithLease();
   cluster.transfer(1, 2);
@@ -179,7 +179,7 @@ test("R5 a transfer ends leases for the rest of the term, whatever becomes of it
   expect(leaseRead(cluster)).toBeUndefined();
 });
 
-test("R5 an aborted transfer gives no lease back", () => {
+test("R5 an aborted transfer does not restore the lease", () => {
   const cluster = leaderWithLease();
   cluster.isolate(2);
   cluster.transfer(1, 2);
@@ -191,7 +191,7 @@ test("R5 an aborted transfer gives no lease back", () => {
   expect(cluster.raft(1).view.role.kind).toBe("leader");
 });
 
-test("R6 a voter that was restarted refuses votes for one timeout, so the lease that it vouched for holds", () => {
+test("R6 a restarted voter grants no vote for one timeout, which protects the leader's lease", () => {
   const cluster = leaderWithLease();
   cluster.isolate(1);
   cluster.restart(2);
@@ -225,7 +225,7 @@ test("R6 a voter that restarts with a shorter timeout still waits for the longes
   expect([grantsAt(leaseMsMax - 1), grantsAt(leaseMsMax)]).toEqual([false, true]);
 });
 
-test("R6 a pre-vote that came too early is answered as soon as it may be", () => {
+test("R6 an early pre-vote request is deferred until the voter may grant it", () => {
   const solo = new Solo({ boot: 2, terms: [1], voters: 3 });
   solo.now = 300;
   const ask: Message = { kind: "RequestPreVote", ...solo.from(3, 2), lastLog: { index: 1, term: 1 } };
@@ -237,7 +237,7 @@ test("R6 a pre-vote that came too early is answered as soon as it may be", () =>
   expect(solo.take()).toEqual([]); // once
 });
 
-test("R6 a leader that makes itself heard takes the place of a pre-vote that waits", () => {
+test("R6 a heartbeat from the leader cancels a deferred pre-vote", () => {
   const solo = new Solo({ boot: 2, terms: [1], voters: 3 });
   solo.now = 300;
   solo.step({ kind: "RequestPreVote", ...solo.from(3, 2), lastLog: { index: 1, term: 1 } });
@@ -247,13 +247,13 @@ test("R6 a leader that makes itself heard takes the place of a pre-vote that wai
   expect(solo.take()).toEqual([]);
 });
 
-test("R6 in its first incarnation a node has promised nothing and votes at once", () => {
+test("R6 a node votes immediately on its first boot", () => {
   const solo = new Solo();
   const answers = solo.answers({ kind: "RequestVote", ...solo.from(2, 1), lastLog: none, transfer: false });
   expect(answers).toMatchObject([{ kind: "RequestVoteResponse", granted: true }]);
 });
 
-test("R6 a group that starts again as a whole has a leader when the first timer allows it", () => {
+test("R6 a group elects a leader within two timeouts after all nodes restart", () => {
   for (let seed = 1; seed <= 20; seed++) {
     const cluster = new Cluster({ voters: 3, seed });
     cluster.elect(1);
@@ -270,7 +270,7 @@ test("R6 a group that starts again as a whole has a leader when the first timer 
   }
 });
 
-test("R7 a clock that jumps between two inputs of the leader ends its lease", () => {
+test("R7 a clock jump between two inputs expires the leader's lease", () => {
   const cluster = leaderWithLease();
   cluster.advance(3 * timeoutMs); // without a tick: only the read itself tells the time
   expect(leaseRead(cluster)).toBeUndefined();
@@ -279,7 +279,7 @@ test("R7 a clock that jumps between two inputs of the leader ends its lease", ()
   expect(leaseRead(cluster)).toBe(1);
 });
 
-test("E9 R4 a heartbeat of an older build, which states no lease, binds the voter for its election timeout", () => {
+test("E9 R4 an older build's heartbeat without a lease duration blocks votes for one election timeout", () => {
   for (const lease of [{}, { leaseMs: 0 }]) {
     const solo = new Solo();
     solo.step({ kind: "Heartbeat", ...solo.from(2, 1), commitIndex: 0, round: 1, session: 1, ...lease });

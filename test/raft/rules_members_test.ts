@@ -1,4 +1,4 @@
-/** Changes of the configuration: which nodes may join, and what becomes of those that leave (rules M8 to M11). */
+/** Membership changes: promoting and removing nodes (rules M8 to M11). */
 import { expect, test } from "bun:test";
 import { entryChecksum } from "../../src/lib/checksum.ts";
 import { type Message, newMembership } from "../../src/raft/mod.ts";
@@ -7,7 +7,7 @@ import { change, led, membersAt, refusal } from "./changing.ts";
 import { Cluster } from "./harness.ts";
 import { append, Solo } from "./solo.ts";
 
-test("M8 only a learner that keeps pace becomes a voter", () => {
+test("M8 only a learner that has caught up can be promoted", () => {
   const cluster = led({ voters: 3, learners: 1, spares: 1, limits: { appendBytesMax: 1 } });
   cluster.isolate(4);
   for (let i = 0; i < 500; i++) cluster.propose(1, "xy");
@@ -21,7 +21,7 @@ test("M8 only a learner that keeps pace becomes a voter", () => {
   change(cluster, 1, [1, 2, 3, 4]);
 });
 
-test("M8 a learner that answers and lags far does not become a voter", () => {
+test("M8 a learner that responds but lags far behind cannot be promoted", () => {
   const cluster = led({ voters: 3, learners: 1 });
   cluster.cut(1, 4);
   for (let i = 0; i < 3000; i++) cluster.propose(1, "x");
@@ -39,7 +39,7 @@ test("M8 a learner that answers and lags far does not become a voter", () => {
   change(cluster, 1, [1, 2, 3, 4]);
 });
 
-test("M8 a change that would leave fewer live voters than a quorum is refused", () => {
+test("M8 a change that would leave fewer live voters than a quorum is rejected", () => {
   const cluster = led({ voters: 3 });
   cluster.crash(3);
   cluster.run(1500);
@@ -49,7 +49,7 @@ test("M8 a change that would leave fewer live voters than a quorum is refused", 
   expect(membersAt(cluster, 1)).toBe("1 2");
 });
 
-test("M8 a voter that was lost does not count again when delays extend the silence timeout", () => {
+test("M8 a crashed voter does not count as live again when delays extend the silence timeout", () => {
   const cluster = led({ voters: 3, limits: { silenceTimeoutsMax: 5 } });
   cluster.crash(3);
   // The third delay extends the timeout.
@@ -61,7 +61,7 @@ test("M8 a voter that was lost does not count again when delays extend the silen
   expect(refusal(cluster, 1, [1, 3])).toBe("quorumLost 3");
 });
 
-test("M8 a new leader does not count on a voter that has not responded to it", () => {
+test("M8 a new leader does not count a voter as live until the voter responds", () => {
   const cluster = new Cluster({ voters: 3 });
   cluster.crash(3);
   cluster.elect(1);
@@ -70,7 +70,7 @@ test("M8 a new leader does not count on a voter that has not responded to it", (
   change(cluster, 1, [1, 2]);
 });
 
-test("M9 a leader that is removed leads until that is committed, without counting itself, and hands over", () => {
+test("M9 a removed leader commits its removal without counting itself, then transfers leadership", () => {
   const cluster = led({ voters: 2 });
   cluster.propose(1, "x");
   cluster.run(200);
@@ -89,7 +89,7 @@ test("M9 a leader that is removed leads until that is committed, without countin
   expect([cluster.raft(1).view.role.kind, cluster.raft(1).view.isRemoved]).toEqual(["follower", true]);
 });
 
-test("M9 a removed leader steps down when no other takes over in time", () => {
+test("M9 a removed leader steps down if no other node takes over in time", () => {
   const cluster = led({ voters: 3 });
   change(cluster, 1, [2, 3]);
   cluster.runUntil(() => cluster.raft(1).view.isRemoved, 500);
@@ -100,7 +100,7 @@ test("M9 a removed leader steps down when no other takes over in time", () => {
   expect([2, 3]).toContain(cluster.leader ?? 0);
 });
 
-test("M9 a removed leader whose voters are slow leads on until all that it took in is committed", () => {
+test("M9 a removed leader with slow voters stays leader until all accepted proposals commit", () => {
   const cluster = led({ voters: 3 });
   change(cluster, 1, [2, 3]);
   cluster.deliverOnce();
@@ -127,7 +127,7 @@ test("M9 a removed leader whose voters are slow leads on until all that it took 
   expect(cluster.node(1).applied.some((entry) => entry.index === index)).toBe(true);
 });
 
-test("M9 what was proposed before the removal of the leader is committed before it goes", () => {
+test("M9 a removed leader commits all accepted proposals before it steps down", () => {
   const cluster = led({ voters: 3 });
   change(cluster, 1, [2, 3]);
   const proposals: number[] = [];
@@ -141,7 +141,7 @@ test("M9 what was proposed before the removal of the leader is committed before 
   expect(cluster.node(1).applied.filter((entry) => entry.kind === "commands").length).toBe(proposals.length);
 });
 
-test("M10 a node without a configuration takes the log of any leader", () => {
+test("M10 a node without a configuration accepts entries from any leader", () => {
   const cluster = led({ voters: 1, spares: 1 });
   for (let i = 0; i < 5; i++) cluster.propose(1, "x");
   change(cluster, 1, [1], [2]);
@@ -153,7 +153,7 @@ test("M10 a node without a configuration takes the log of any leader", () => {
   expect(membersAt(cluster, 2)).toBe("1 2");
 });
 
-test("M10 a node that has an old configuration votes for a member that it does not know", () => {
+test("M10 a node with an outdated configuration votes for a candidate that it does not know", () => {
   const cluster = led({ voters: 3, spares: 1 });
   cluster.isolate(3);
   change(cluster, 1, [1, 2, 3], [4]);
@@ -181,7 +181,7 @@ test("M10 a node without a configuration never campaigns", () => {
   expect([cluster.raft(2).view.role.kind, cluster.raft(2).view.term]).toEqual(["follower", 0]);
 });
 
-test("M11 a node that was removed while it was away causes no election, is notified, and answers no read", () => {
+test("M11 a node removed during a partition causes no election, is notified, and serves no reads", () => {
   const cluster = led({ voters: 4 });
   cluster.isolate(4);
   cluster.run(3000); // it campaigns in vain
@@ -201,7 +201,7 @@ test("M11 a node that was removed while it was away causes no election, is notif
   expect([cluster.leader, cluster.raft(4).view.role.kind]).toEqual([1, "follower"]);
 });
 
-test("M11 a removed node is notified once that is committed, before it misses its leader", () => {
+test("M11 a removed node is notified as soon as its removal commits", () => {
   for (const learners of [0, 1]) {
     const cluster = led({ voters: 4 - learners, learners });
     change(cluster, 1, [1, 2, 3]);
@@ -218,7 +218,7 @@ test("M11 a removed node is notified once that is committed, before it misses it
   }
 });
 
-test("M11 a removed node that asks with a high term and the transfer flag is notified, and its term is not taken", () => {
+test("M11 a removed node that requests a transfer vote is notified, and its higher term is ignored", () => {
   const cluster = led({ voters: 3 });
   change(cluster, 1, [1, 2]);
   cluster.run(500);
@@ -229,7 +229,7 @@ test("M11 a removed node that asks with a high term and the transfer flag is not
   expect(cluster.raft(2).view.term).toBe(term);
 });
 
-test("M11 what a removed node answered in a higher term comes late, and its term is not taken", () => {
+test("M11 the higher term in a late response from a removed node is ignored", () => {
   const cluster = led({ voters: 3 });
   change(cluster, 1, [1, 2]);
   cluster.run(500);
@@ -245,7 +245,7 @@ test("M11 what a removed node answered in a higher term comes late, and its term
   expect(cluster.leader).toBe(1);
 });
 
-test("M11 no node is notified of its removal before that is committed", () => {
+test("M11 a node is not notified of its removal until the removal commits", () => {
   const cluster = led({ voters: 3 });
   cluster.isolate(1);
   change(cluster, 1, [1, 2]);
@@ -255,7 +255,7 @@ test("M11 no node is notified of its removal before that is committed", () => {
   expect(cluster.take({ to: 3, kind: "Removed" })).toEqual([]);
 });
 
-test("M11 a read of a node that is no member is not answered by the leader", () => {
+test("M11 the leader ignores a ReadIndex request from a non-member", () => {
   const cluster = led({ voters: 3, spares: 1 });
   const { term } = cluster.raft(1).view;
   cluster.step({ kind: "ReadIndex", group: 0, directory: 0, from: 4, to: 1, term, request: 1, boot: 1, lease: false });
@@ -263,7 +263,7 @@ test("M11 a read of a node that is no member is not answered by the leader", () 
   expect(cluster.take({ to: 4 })).toEqual([]);
 });
 
-test("E8 a server that its newest configuration leaves out campaigns as long as that may not be committed", () => {
+test("E8 a removed node still campaigns while its removal may be uncommitted", () => {
   const cluster = led({ voters: 2 });
   change(cluster, 1, [2]);
   cluster.deliverOnce();
@@ -277,7 +277,7 @@ test("E8 a server that its newest configuration leaves out campaigns as long as 
   expect(cluster.raft(1).view.isRemoved).toBe(true);
 });
 
-test("P13 an id that has left does not come back", () => {
+test("P13 the id of a removed node cannot be reused", () => {
   const cluster = led({ voters: 3 });
   change(cluster, 1, [1, 2]);
   cluster.run(500);
@@ -287,7 +287,7 @@ test("P13 an id that has left does not come back", () => {
   expect(refusal(cluster, 2, [1, 2], [3])).toBe("retired 3");
 });
 
-test("L15 an entry before a change is committed by the configuration before it, and the change by its own quorum", () => {
+test("L15 an entry before a change needs the old quorum, and the change needs the joint quorum", () => {
   const cluster = led({ voters: 1, learners: 2 });
   const before = cluster.raft(1).view.log.lastIndex;
   cluster.partition([1], [2, 3]);
@@ -303,7 +303,7 @@ test("L15 an entry before a change is committed by the configuration before it, 
   expect(membersAt(cluster, 3)).toBe("1 2 3");
 });
 
-test("L15 an entry before the end of a change still needs both halves", () => {
+test("L15 an entry before the end of a joint configuration still needs both majorities", () => {
   const cluster = led({ voters: 3, learners: 1 });
   change(cluster, 1, [1, 4]);
   cluster.deliver({ to: 4 });
@@ -314,7 +314,7 @@ test("L15 an entry before the end of a change still needs both halves", () => {
   expect([log.memberships.at(log.commitIndex).outgoing, log.lastIndex - log.commitIndex]).toEqual([[1, 2, 3], 1]);
 });
 
-test("L11 a follower that was removed and comes under another id is another follower: old answers do not count", () => {
+test("L11 stale responses of a removed learner do not count for its replacement with a new id", () => {
   const cluster = led({ voters: 3, learners: 1, spares: 1 });
   cluster.propose(1, "x");
   cluster.run(200);
@@ -328,7 +328,7 @@ test("L11 a follower that was removed and comes under another id is another foll
   expect(cluster.progress(1, 5).matchIndex).toBeLessThanOrEqual(cluster.raft(5).view.log.lastIndex);
 });
 
-test("T3 leadership goes to a voter of the new half only, and no change begins during the transfer", () => {
+test("T3 a transfer targets only voters of the new configuration and blocks membership changes", () => {
   const cluster = led({ voters: 3, learners: 1 });
   change(cluster, 1, [1, 4]);
   expect([cluster.transfer(1, 2), cluster.transfer(1, 7)]).toMatchObject([
@@ -343,7 +343,7 @@ test("T3 leadership goes to a voter of the new half only, and no change begins d
   expect(refusal(cluster, 1, [1])).toBe("transferring");
 });
 
-test("X4 a configuration in the log that cannot be read stops the node: it would live by another than the rest", () => {
+test("X4 an unreadable configuration entry stops the node", () => {
   const solo = new Solo({ voters: 3 });
   const payload = membershipCodec.encode(newMembership({ voters: [1, 2] })).fill(9, 0, 1);
   const entry = { index: 1, term: 1, kind: "membership", payload } as const;
@@ -352,7 +352,7 @@ test("X4 a configuration in the log that cannot be read stops the node: it would
   expect(() => solo.step({ ...message, entries })).toThrow("version 9");
 });
 
-test("M12 a snapshot carries the configuration of its place, in the middle of a change, too", () => {
+test("M12 a snapshot contains the configuration at its index, even a joint configuration", () => {
   const cluster = led({ voters: 3, learners: 1 });
   cluster.crash(3);
   change(cluster, 1, [1, 2, 3, 4]);

@@ -1,10 +1,10 @@
-/** Changes of the configuration: when one acts, what decides meanwhile, and which nodes count (rules M1 to M7). */
+/** Membership changes: when a configuration takes effect, joint quorums, and learners (rules M1 to M7). */
 import { expect, test } from "bun:test";
 import type { NodeId } from "../../src/raft/mod.ts";
 import { membershipCodec } from "../../src/wire/mod.ts";
 import { change, led, membersAt, refusal } from "./changing.ts";
 
-test("M1 a configuration acts when it is appended: the election that follows uses it, committed or not", () => {
+test("M1 a configuration takes effect when appended, so elections use it before it commits", () => {
   const cluster = led({ voters: 3, learners: 1 });
   cluster.cut(1, 2);
   cluster.cut(1, 3);
@@ -23,7 +23,7 @@ test("M1 a configuration acts when it is appended: the election that follows use
   ]);
 });
 
-test("M1 a configuration that is truncated never was: the one before acts again", () => {
+test("M1 truncating a configuration entry restores the previous configuration", () => {
   const cluster = led({ voters: 3, learners: 1 });
   cluster.isolate(1);
   change(cluster, 1, [1, 2], [3, 4]);
@@ -36,7 +36,7 @@ test("M1 a configuration that is truncated never was: the one before acts again"
   expect(cluster.raft(1).view.role.kind).toBe("follower");
 });
 
-test("M1 a restart finds the configuration that its log ends with, and can still roll it back", () => {
+test("M1 a restarted node uses the last configuration in its log and can still roll it back", () => {
   const cluster = led({ voters: 3 });
   cluster.isolate(1);
   change(cluster, 1, [1, 2]);
@@ -49,7 +49,7 @@ test("M1 a restart finds the configuration that its log ends with, and can still
   expect(membersAt(cluster, 1)).toBe("1 2 3");
 });
 
-test("M2 one change at a time: a second one in the same turn is refused", () => {
+test("M2 a second membership change in the same turn is rejected", () => {
   const cluster = led({ voters: 3, learners: 2 });
   cluster.inTurn(1, () => {
     change(cluster, 1, [1, 2, 3], [4]);
@@ -59,7 +59,7 @@ test("M2 one change at a time: a second one in the same turn is refused", () => 
   expect(membersAt(cluster, 1)).toBe("1 2 3 | 4");
 });
 
-test("M2 a new leader takes no change until the one that it found in its log is over", () => {
+test("M2 a new leader rejects changes until the pending change in its log completes", () => {
   const cluster = led({ voters: 3, learners: 1 });
   change(cluster, 1, [1, 2, 3], []);
   cluster.deliverOnce({ from: 1, to: 2 });
@@ -76,7 +76,7 @@ test("M2 a new leader takes no change until the one that it found in its log is 
   change(cluster, 2, [2, 3]);
 });
 
-test("M3 no change before the leader has committed an entry of its own term", () => {
+test("M3 a leader rejects changes until it commits an entry of its own term", () => {
   const cluster = led({ voters: 4, learners: 1 });
   cluster.crash(1);
   cluster.timeout(2);
@@ -93,7 +93,7 @@ test("M3 no change before the leader has committed an entry of its own term", ()
   change(cluster, 2, [2, 3, 4]);
 });
 
-test("M3 the bug of 2015: changes of leaders that cross never make two groups that decide apart", () => {
+test("M3 concurrent changes by competing leaders never split the group (the 2015 membership bug)", () => {
   // Two additions, two removals, one of each: what node 1 began alone is gone before node 2's change is committed.
   const cases: readonly (readonly [readonly NodeId[], readonly NodeId[]])[] = [
     [
@@ -126,7 +126,7 @@ test("M3 the bug of 2015: changes of leaders that cross never make two groups th
   }
 });
 
-test("M4 while a configuration is joint, both majorities elect and commit", () => {
+test("M4 a joint configuration needs both majorities for elections and commits", () => {
   const cluster = led({ voters: 3, learners: 3 });
   cluster.partition([1, 2, 3], [4, 5, 6]);
   cluster.deliver();
@@ -158,7 +158,7 @@ test("M4 a read in a joint configuration waits for both majorities", () => {
   expect(typeof cluster.readIndex(1, token)).toBe("number");
 });
 
-test("M5 the joint configuration is left once it is committed, by one entry", () => {
+test("M5 the leader leaves a committed joint configuration with a single entry", () => {
   const cluster = led({ voters: 3, learners: 1 });
   change(cluster, 1, [1, 2, 3, 4]);
   cluster.run(1000);
@@ -167,7 +167,7 @@ test("M5 the joint configuration is left once it is committed, by one entry", ()
   expect(membersAt(cluster, 4)).toBe("1 2 3 4");
 });
 
-test("M5 a leader that dies at any step of a change leaves it begun or done, and never half done", () => {
+test("M5 a change completes or rolls back if the leader crashes at any step", () => {
   for (let steps = 0; steps < 40; steps++) {
     const cluster = led({ voters: 3, learners: 3, seed: steps + 1 });
     change(cluster, 1, [4, 5, 6]);
@@ -186,7 +186,7 @@ test("M5 a leader that dies at any step of a change leaves it begun or done, and
   }
 });
 
-test("M5 a transfer in the middle of a change delays its end, and the next leader sees to it", () => {
+test("M5 the new leader completes a change that a leadership transfer interrupted", () => {
   const cluster = led({ voters: 3, learners: 1 });
   cluster.inTurn(1, () => {
     change(cluster, 1, [1, 2, 3, 4]);
@@ -196,7 +196,7 @@ test("M5 a transfer in the middle of a change delays its end, and the next leade
   expect([cluster.leader, membersAt(cluster, 1)]).toEqual([2, "1 2 3 4"]);
 });
 
-test("M6 in a joint configuration no other change is accepted", () => {
+test("M6 a joint configuration rejects further changes", () => {
   const cluster = led({ voters: 3, learners: 1 });
   change(cluster, 1, [1, 2, 3, 4]);
   cluster.cut(4, 1);
@@ -206,7 +206,7 @@ test("M6 in a joint configuration no other change is accepted", () => {
   expect([refusal(cluster, 1, [1, 2, 3]), refusal(cluster, 1, [1, 2, 3, 4])]).toEqual(["changing", "changing"]);
 });
 
-test("M6 a configuration without voters is refused, and so is one with too many members", () => {
+test("M6 a configuration with no voters or too many members is rejected", () => {
   const cluster = led({ voters: 1, learners: 1 });
   expect(refusal(cluster, 1, [])).toBe("noVoters");
   expect(refusal(cluster, 1, [], [1, 2])).toBe("noVoters");
@@ -216,7 +216,7 @@ test("M6 a configuration without voters is refused, and so is one with too many 
   expect(membersAt(cluster, 1)).toBe("1 | 2");
 });
 
-test("M7 a learner counts for nothing: not for commits, not for the leader's contact", () => {
+test("M7 a learner counts neither toward commits nor toward the leader's quorum check", () => {
   const cluster = led({ voters: 3, learners: 2 });
   cluster.partition([1, 4, 5], [2, 3]);
   cluster.propose(1, "x");
@@ -226,7 +226,7 @@ test("M7 a learner counts for nothing: not for commits, not for the leader's con
   expect(cluster.raft(1).view.role.kind).not.toBe("leader");
 });
 
-test("M7 a learner votes when it is asked: it may be a voter without knowing", () => {
+test("M7 a learner responds to vote requests because it may have missed its promotion", () => {
   const cluster = led({ voters: 2, learners: 1 });
   // Node 3 becomes a voter; 1 and 2 know, node 3 does not, and then node 1 is gone.
   cluster.cut(1, 3);
@@ -239,7 +239,7 @@ test("M7 a learner votes when it is asked: it may be a voter without knowing", (
   expect([cluster.leader, membersAt(cluster, 3)]).toEqual([2, "1 2 3"]);
 });
 
-test("M7 a voter that is demoted decides until the change is over, and learns from then on", () => {
+test("M7 a demoted voter stays a voter until the change completes, then becomes a learner", () => {
   const cluster = led({ voters: 3 });
   change(cluster, 1, [1, 2], [3]);
   expect(membersAt(cluster, 1)).toBe("1 2&1 2 3 |  then 3");

@@ -1,4 +1,4 @@
-/** Rules R1, R2, R3 and R8: reads that miss nothing, at the leader and at its followers. */
+/** Rules R1, R2, R3 and R8: linearizable reads on the leader and on followers. */
 import { expect, test } from "bun:test";
 import type { Message } from "../../src/raft/mod.ts";
 import { change, led, membersAt } from "./changing.ts";
@@ -16,7 +16,7 @@ function lastRound(messages: readonly Message[]): number {
   return Math.max(...messages.map((message) => (message.kind === "Heartbeat" ? message.round : 0)));
 }
 
-test("R1 a new leader answers no read before an entry of its own term is committed", () => {
+test("R1 a new leader serves no reads until it commits an entry of its own term", () => {
   const solo = new Solo({ terms: [1, 1] });
   solo.lead();
   solo.read(7);
@@ -30,7 +30,7 @@ test("R1 a new leader answers no read before an entry of its own term is committ
   expect(solo.reads).toEqual([{ token: 7, index: 3 }]);
 });
 
-test("R1 a heartbeat that leaves before that confirms no read either", () => {
+test("R1 a heartbeat sent before the first commit of the term confirms no read", () => {
   const solo = new Solo({ terms: [1, 1] });
   solo.lead();
   solo.read(7);
@@ -42,7 +42,7 @@ test("R1 a heartbeat that leaves before that confirms no read either", () => {
   expect(solo.reads).toEqual([{ token: 7, index: 3 }]);
 });
 
-test("R1 a follower's read waits at a new leader, too", () => {
+test("R1 a follower's read also waits for the new leader's first commit", () => {
   const solo = new Solo({ terms: [1] });
   solo.lead();
   solo.step({ kind: "ReadIndex", ...solo.from(3, 2), request: 5, boot: 1, lease: false });
@@ -65,7 +65,7 @@ test("R1 a follower's read waits at a new leader, too", () => {
   ]);
 });
 
-test("R2 a read is confirmed by a round that began after it, not by an earlier one", () => {
+test("R2 a read is confirmed only by a heartbeat round that started after the read", () => {
   const solo = new Solo();
   solo.lead();
   solo.acknowledge(2, 1);
@@ -81,7 +81,7 @@ test("R2 a read is confirmed by a round that began after it, not by an earlier o
   expect(solo.reads).toEqual([{ token: 1, index: 1 }]);
 });
 
-test("R2 one follower that answers often is not a quorum, and answers to rounds that were never sent do not count", () => {
+test("R2 duplicate responses and responses to unsent rounds do not count toward a quorum", () => {
   const solo = new Solo({ voters: 5 });
   solo.lead();
   for (const peer of [2, 3]) solo.acknowledge(peer, 1);
@@ -94,7 +94,7 @@ test("R2 one follower that answers often is not a quorum, and answers to rounds 
   expect(solo.reads).toEqual([{ token: 1, index: 1 }]);
 });
 
-test("R2 answers of learners and answers to another term confirm nothing", () => {
+test("R2 heartbeat responses from learners do not confirm a read", () => {
   const cluster = new Cluster({ voters: 3, learners: 1 });
   cluster.elect(1);
   cluster.partition([1, 4], [2, 3]);
@@ -103,7 +103,7 @@ test("R2 answers of learners and answers to another term confirm nothing", () =>
   expect(cluster.readIndex(1, token)).toBeUndefined();
 });
 
-test("R2 an old leader that is cut off answers nothing, whatever is replayed to it", () => {
+test("R2 a partitioned former leader serves no reads, even if old responses are replayed", () => {
   const cluster = new Cluster({ voters: 3 });
   cluster.elect(1);
   cluster.propose(1, "x=1");
@@ -134,7 +134,7 @@ test("R2 an old leader that is cut off answers nothing, whatever is replayed to 
   expect(cluster.readIndex(1, late)).toBeNull();
 });
 
-test("R2 reads are given up with leadership", () => {
+test("R2 pending reads fail when the leader steps down", () => {
   const solo = new Solo();
   solo.lead();
   solo.acknowledge(2, 1);
@@ -146,7 +146,7 @@ test("R2 reads are given up with leadership", () => {
   expect(solo.reads.length).toBe(1);
 });
 
-test("R2 however many reads are lost with leadership, all are given up, in the order in which they came", () => {
+test("R2 all of 300,000 pending reads fail in arrival order when the leader steps down", () => {
   const solo = new Solo();
   solo.lead();
   solo.acknowledge(2, 1);
@@ -165,7 +165,7 @@ test("R2 however many reads are lost with leadership, all are given up, in the o
   expect(given.every((read, position) => read.token === position + 1 && read.index === null)).toBe(true);
 });
 
-test("R2 a read that waits for the answer of a voter that is removed is confirmed by the others", () => {
+test("R2 a read that is waiting for a removed voter is confirmed by the remaining voters", () => {
   const cluster = led({ voters: 2 });
   cluster.run(200);
   change(cluster, 1, [1]);
@@ -175,7 +175,7 @@ test("R2 a read that waits for the answer of a voter that is removed is confirme
   expect([membersAt(cluster, 1), cluster.readIndex(1, token)]).toEqual(["1", cluster.raft(1).view.log.commitIndex - 2]);
 });
 
-test("R2 all reads of a turn share a round", () => {
+test("R2 all reads of one turn share a heartbeat round", () => {
   const solo = new Solo();
   solo.lead();
   solo.acknowledge(2, 1);
@@ -191,7 +191,7 @@ test("R2 all reads of a turn share a round", () => {
   expect(solo.take().filter((message) => message.kind === "ReadIndexResponse").length).toBe(1);
 });
 
-test("R2 reads that come while a round is under way share the next, which begins when that is answered", () => {
+test("R2 reads that arrive during a round share the next round, which starts when the first completes", () => {
   const solo = new Solo();
   solo.lead();
   solo.acknowledge(2, 1);
@@ -214,7 +214,7 @@ test("R2 reads that come while a round is under way share the next, which begins
   expect(solo.take().map((message) => message.kind)).toEqual(["Heartbeat", "Heartbeat"]); // nothing is under way
 });
 
-test("R2 reads do not wait for a round that is not answered: they begin one of their own a little later", () => {
+test("R2 queued reads start a new round after a short delay if the current round gets no response", () => {
   const solo = new Solo();
   solo.lead();
   solo.acknowledge(2, 1);
@@ -233,7 +233,7 @@ test("R2 reads do not wait for a round that is not answered: they begin one of t
   expect(solo.reads.map((read) => read.token)).toEqual([1, 2]);
 });
 
-test("R2 a heartbeat whose time has come takes the reads that wait along", () => {
+test("R2 a periodic heartbeat also confirms the queued reads", () => {
   const solo = new Solo({ limits: { readRoundMs: 1000 } });
   solo.lead();
   solo.acknowledge(2, 1);
@@ -248,7 +248,7 @@ test("R2 a heartbeat whose time has come takes the reads that wait along", () =>
   expect(solo.reads.map((read) => read.token)).toEqual([1, 2]);
 });
 
-test("R2 reads that wait for a round are given up with leadership, too", () => {
+test("R2 reads queued for the next round also fail when the leader steps down", () => {
   const solo = new Solo();
   solo.lead();
   solo.acknowledge(2, 1);
@@ -261,7 +261,7 @@ test("R2 reads that wait for a round are given up with leadership, too", () => {
   ]);
 });
 
-test("R3 a follower that lags far answers no older than when it was asked", () => {
+test("R3 a read on a lagging follower includes all writes committed before the read", () => {
   const cluster = new Cluster({ voters: 3 });
   cluster.elect(1);
   cluster.isolate(3);
@@ -282,7 +282,7 @@ test("R3 a follower that lags far answers no older than when it was asked", () =
   expect(textOf(cluster.node(3).applied[(index ?? 0) - 1]?.payload ?? new Uint8Array())).toBe("x=999");
 });
 
-test("R3 a question or an answer that was lost is asked again", () => {
+test("R3 a follower retries ReadIndex if the request or the response is lost", () => {
   for (const kind of ["ReadIndex", "ReadIndexResponse"] as const) {
     const cluster = new Cluster({ voters: 3 });
     cluster.elect(1);
@@ -295,7 +295,7 @@ test("R3 a question or an answer that was lost is asked again", () => {
   }
 });
 
-test("R3 answers that take longer than a heartbeat still count", () => {
+test("R3 a ReadIndex response is accepted even if it takes longer than a heartbeat interval", () => {
   const cluster = new Cluster({ voters: 3 });
   cluster.elect(1);
   cluster.run(300);
@@ -309,7 +309,7 @@ test("R3 answers that take longer than a heartbeat still count", () => {
   expect(cluster.readIndex(3, token)).toBe(1);
 });
 
-test("R3 a follower gives its reads up when the leader changes, and ignores the old leader's answer", () => {
+test("R3 a follower fails its reads on a leader change and ignores the old leader's response", () => {
   const cluster = new Cluster({ voters: 3 });
   cluster.elect(1);
   const token = cluster.read(3);
@@ -328,7 +328,7 @@ test("R3 a follower gives its reads up when the leader changes, and ignores the 
   expect(cluster.readIndex(3, next)).toBe(2);
 });
 
-test("R3 an answer to an earlier incarnation, or to another question, answers nothing", () => {
+test("R3 a ReadIndex response for an earlier incarnation or another request is ignored", () => {
   const solo = new Solo({ boot: 2, voters: 3 });
   solo.step(append(solo.from(2, 1), { previous: none, terms: [1] }));
   solo.take();
@@ -348,7 +348,7 @@ test("R3 an answer to an earlier incarnation, or to another question, answers no
   expect(solo.reads).toEqual([{ token: 1, index: 1 }]);
 });
 
-test("R3 an answer settles all that was asked before it, and nothing later", () => {
+test("R3 a ReadIndex response confirms all earlier requests and no later request", () => {
   const solo = new Solo();
   solo.step(append(solo.from(2, 1), { previous: none, terms: [1] }));
   for (let token = 1; token <= 4; token++) solo.read(token);
@@ -367,7 +367,7 @@ test("R3 an answer settles all that was asked before it, and nothing later", () 
   expect(solo.reads.map((read) => read.index)).toEqual([2, 2, 4, 4]);
 });
 
-test("R3 a leader that lost leadership does not answer what it was asked before", () => {
+test("R3 a former leader does not respond to pending ReadIndex requests", () => {
   const solo = new Solo();
   solo.lead();
   solo.acknowledge(2, 1);
@@ -380,7 +380,7 @@ test("R3 a leader that lost leadership does not answer what it was asked before"
   expect(solo.take().filter((message) => message.kind === "ReadIndexResponse")).toEqual([]);
 });
 
-test("R8 reads on the minority side fail or wait, and never answer", () => {
+test("R8 reads in a minority partition fail or wait, and never succeed", () => {
   const cluster = new Cluster({ voters: 5, learners: 1 });
   cluster.elect(1);
   cluster.propose(1, "x=1");
@@ -397,7 +397,7 @@ test("R8 reads on the minority side fail or wait, and never answer", () => {
     expect(cluster.readIndex(id, token) ?? null, `read ${token} at n${id}`).toBeNull();
 });
 
-test("R8 a node that knows no leader refuses a read at once", () => {
+test("R8 a node without a known leader rejects a read immediately", () => {
   const solo = new Solo();
   solo.read(1);
   solo.tick(2000);
@@ -408,7 +408,7 @@ test("R8 a node that knows no leader refuses a read at once", () => {
   ]);
 });
 
-test("R8 a node alone answers its reads itself, once it knows what is committed", () => {
+test("R8 a single-node cluster serves reads once it commits an entry of its term", () => {
   const cluster = new Cluster({ voters: 1, pasts: { 1: { terms: [1, 1] } } });
   cluster.node(1).autoDisk = false;
   cluster.timeout(1);

@@ -1,4 +1,4 @@
-/** Rules L1 to L9: what is appended, cut, acknowledged and committed. */
+/** Rules L1 to L9: appending, truncating, acknowledging and committing entries. */
 import { describe, expect, test } from "bun:test";
 import { seededRandom } from "../../src/lib/random.ts";
 import type { AppendOutcome, EntryId, Message, NodeId } from "../../src/raft/mod.ts";
@@ -24,7 +24,7 @@ function reject(solo: Solo, from: NodeId, previousIndex: number, hint: EntryId):
   };
 }
 
-test("L1 a term begins with an empty entry, and an old tail commits only with it", () => {
+test("L1 a term starts with a no-op entry, and entries of earlier terms commit only with it", () => {
   const past = { terms: [1, 1], term: 1 };
   const cluster = new Cluster({ voters: 3, pasts: { 1: past, 2: past } });
   cluster.crash(3);
@@ -74,7 +74,7 @@ test("L2 figure 8: an entry of an older term on a majority is not committed, and
   expect(cluster.safety.committed[1]?.term).toBe(3);
 });
 
-test("L2 figure 8, the other way: once an entry of the leader's term is on a majority, all before it is safe", () => {
+test("L2 figure 8: once an entry of the leader's term is on a majority, all earlier entries are safe", () => {
   const pasts = {
     1: { terms: [1, 2], term: 3 },
     2: { terms: [1, 2], term: 3 },
@@ -94,13 +94,13 @@ test("L2 figure 8, the other way: once an entry of the leader's term is on a maj
   expect(cluster.leader).toBeNull(); // node 5 cannot win any more
 });
 
-test("L3 a follower with a stale tail commits only what the message covers", () => {
+test("L3 a follower with a stale tail commits only up to the last index that the append covers", () => {
   const solo = new Solo({ terms: [1, 1, 1, 1, 1, 1, 1, 1, 1, 1], hardState: { term: 2, vote: null } });
   solo.step(append(solo.from(2, 2), { previous: { index: 9, term: 1 }, commitIndex: 11 }));
   expect(solo.raft.view.log.commitIndex).toBe(9);
 });
 
-test("L3 a heartbeat names no more than what its receiver is known to store", () => {
+test("L3 the commit index in a heartbeat never exceeds the receiver's matchIndex", () => {
   const cluster = new Cluster({ voters: 3 });
   cluster.elect(1);
   cluster.isolate(3);
@@ -118,7 +118,7 @@ test("L3 a heartbeat names no more than what its receiver is known to store", ()
   ]);
 });
 
-test("L4 an old, short, repeated or empty append that agrees does not shorten the log", () => {
+test("L4 a stale, short, duplicate or empty append without a conflict does not truncate the log", () => {
   const solo = new Solo({ terms: [1, 1, 1, 1] });
   const long = append(solo.from(2, 1), { previous: { index: 4, term: 1 }, terms: [1, 1, 1, 1] });
   const short = append(solo.from(2, 1), { previous: { index: 4, term: 1 }, terms: [1, 1] });
@@ -134,7 +134,7 @@ test("L4 an old, short, repeated or empty append that agrees does not shorten th
   }
 });
 
-test("L4 a conflict in the middle of an append cuts there and no earlier", () => {
+test("L4 a conflict in the middle of an append truncates the log exactly at the conflict", () => {
   const solo = new Solo({ terms: [1, 1, 2, 2, 2], hardState: { term: 3, vote: null }, autoDisk: false });
   solo.step(append(solo.from(2, 3), { previous: none, terms: [1, 1, 2, 3] }));
   const [write] = solo.writes;
@@ -158,7 +158,7 @@ test("L5 a message that would overwrite a committed entry stops the node before 
   }
 });
 
-test("L6 an append before the commit index is answered with the commit index and changes nothing", () => {
+test("L6 an append below the commit index changes nothing and gets the commit index in response", () => {
   const solo = new Solo();
   const old = append(solo.from(2, 1), { previous: { index: 1, term: 1 }, terms: [1] });
   solo.step(append(solo.from(2, 1), { previous: none, terms: [1, 1, 1, 1, 1], commitIndex: 4 }));
@@ -166,7 +166,7 @@ test("L6 an append before the commit index is answered with the commit index and
   expect([solo.terms.length, solo.raft.view.log.commitIndex, solo.committed.length]).toEqual([5, 4, 4]);
 });
 
-test("L6 before the commit index even a previous entry that is gone counts as agreed", () => {
+test("L6 an append below the commit index is accepted even if its previous entry is compacted", () => {
   const solo = new Solo({ compacted: { index: 10, term: 2 }, terms: [2, 2] });
   expect(outcome(solo.answers(append(solo.from(2, 2), { previous: { index: 7, term: 2 }, terms: [2, 2] })))).toEqual({
     kind: "accepted",
@@ -174,7 +174,7 @@ test("L6 before the commit index even a previous entry that is gone counts as ag
   });
 });
 
-test("L7 shuffled and repeated answers neither stall nor confuse the leader", () => {
+test("L7 replication completes despite reordered and duplicate responses", () => {
   for (let seed = 1; seed <= 20; seed++) {
     const random = seededRandom(seed);
     const cluster = new Cluster({ voters: 3, seed, limits: { inflightMessagesMax: 4, appendBytesMax: 8 } });
@@ -198,7 +198,7 @@ test("L7 shuffled and repeated answers neither stall nor confuse the leader", ()
   }
 });
 
-test("L7 an acknowledgement says what is stored, and never lowers what is known", () => {
+test("L7 an acknowledgement raises matchIndex and never lowers it", () => {
   const solo = new Solo({ voters: 5 });
   solo.lead();
   for (let i = 0; i < 5; i++) solo.input((raft) => raft.propose(new Uint8Array(1)));
@@ -211,14 +211,14 @@ test("L7 an acknowledgement says what is stored, and never lowers what is known"
   expect(known).toEqual([3, 3, 5, 5, 5]);
 });
 
-test("L7 an acknowledgement of more than the leader has is ignored", () => {
+test("L7 an acknowledgement beyond the leader's last index is ignored", () => {
   const solo = new Solo();
   solo.lead();
   solo.acknowledge(2, 9);
   expect(solo.raft.view.log.commitIndex).toBe(0);
 });
 
-test("L7 acknowledgements of one turn leave as one, for the greatest", () => {
+test("L7 the acknowledgements of one turn are coalesced into one with the highest index", () => {
   const solo = new Solo();
   const messages = [1, 2, 3].map((count) =>
     append(solo.from(2, 1), { previous: none, terms: Array.from({ length: count }, () => 1) }),
@@ -231,7 +231,7 @@ test("L7 acknowledgements of one turn leave as one, for the greatest", () => {
   expect(outcome(sent)).toEqual({ kind: "accepted", matchIndex: 3 });
 });
 
-test("L7 acknowledgements of two sessions leave apart, and so does what follows a refusal", () => {
+test("L7 acknowledgements are not coalesced across sessions or across a rejection", () => {
   const solo = new Solo();
   const first = append(solo.from(2, 1), { previous: none, terms: [1] });
   const messages = [
@@ -254,7 +254,7 @@ test("L7 acknowledgements of two sessions leave apart, and so does what follows 
   ]);
 });
 
-test("L8 a refusal that a later answer overtook is ignored", () => {
+test("L8 a stale rejection that arrives after a later acknowledgement is ignored", () => {
   const solo = new Solo({ terms: [1, 1, 1, 1] });
   solo.lead();
   const stale = reject(solo, 2, 4, { index: 2, term: 1 });
@@ -265,7 +265,7 @@ test("L8 a refusal that a later answer overtook is ignored", () => {
   expect(next?.kind === "AppendEntries" && [next.previous.index, next.entries.length]).toEqual([5, 1]);
 });
 
-test("L8 while probing, only a refusal of this very probe counts", () => {
+test("L8 while probing, the leader ignores rejections of anything but the current probe", () => {
   const solo = new Solo({ terms: [1, 1, 1, 1, 1, 1] });
   solo.lead();
   const nextIndex = (): number => {
@@ -279,7 +279,7 @@ test("L8 while probing, only a refusal of this very probe counts", () => {
   expect(nextIndex()).toBe(4);
 });
 
-test("L8 a refusal from before the stream began does not stop it", () => {
+test("L8 a stale rejection does not move a follower from replicate back to probe", () => {
   const solo = new Solo({ terms: [1, 1, 1, 1, 1, 1] });
   solo.lead();
   const stale = reject(solo, 2, 6, { index: 1, term: 1 }); // answered once, and repeated below
@@ -292,7 +292,7 @@ test("L8 a refusal from before the stream began does not stop it", () => {
   expect([progress?.state, progress?.nextIndex]).toEqual(["replicate", 8]);
 });
 
-test("L8 an acceptance below the probe is believed, but does not end it", () => {
+test("L8 an acknowledgement below the probe raises matchIndex but does not end probing", () => {
   const solo = new Solo({ terms: [1, 1, 1, 1, 1, 1] });
   solo.lead();
   solo.acknowledge(2, 3);
@@ -301,7 +301,7 @@ test("L8 an acceptance below the probe is believed, but does not end it", () => 
   expect([progress?.state, progress?.matchIndex, progress?.nextIndex]).toEqual(["probe", 3, 7]);
 });
 
-test("L8 a refusal never moves nextIndex to or below what is known to match", () => {
+test("L8 a rejection never moves nextIndex to or below matchIndex", () => {
   const solo = new Solo({ terms: [1, 1, 1, 1] });
   solo.lead();
   solo.acknowledge(2, 3);
@@ -338,7 +338,7 @@ function refusals(leader: readonly number[], follower: readonly number[]): numbe
 
 const repeat = (term: number, count: number): readonly number[] => Array.from({ length: count }, () => term);
 
-test("L9 a divergent tail of 10,000 entries over three terms costs at most four refusals", () => {
+test("L9 a divergent tail of 10,000 entries over three terms needs at most four rejections", () => {
   const common = repeat(1, 50);
   const tail = [...repeat(2, 3000), ...repeat(3, 3000), ...repeat(4, 4000)];
   expect(refusals([...common, ...repeat(5, 20)], [...common, ...tail])).toBeLessThanOrEqual(4);
@@ -351,16 +351,16 @@ test("L9 a divergent tail of 10,000 entries over three terms costs at most four 
   ).toBeLessThanOrEqual(4);
 });
 
-test("L9 a follower that only lags is found in one rejection", () => {
+test("L9 a lagging follower without conflicts needs only one rejection", () => {
   expect(refusals(repeat(1, 1000), repeat(1, 10))).toBe(1);
   expect(refusals([...repeat(1, 500), ...repeat(2, 500)], [])).toBe(1);
 });
 
-test("L9 logs that interleave cost at most one refusal a term", () => {
+test("L9 logs with interleaved terms need at most one rejection per term", () => {
   expect(refusals([1, 1, 3, 3, 3, 5, 5, 5, 7, 7], [1, 1, 2, 2, 4, 4, 4, 6, 6, 6, 6])).toBeLessThanOrEqual(4);
 });
 
-test("L9 the hint skips what cannot agree and nothing that can", () => {
+test("L9 the conflict hint skips exactly the entries that cannot match", () => {
   const cases: readonly [readonly number[], EntryId, EntryId][] = [
     [[1, 1, 1], { index: 7, term: 2 }, { index: 3, term: 1 }], // too short: all of it may agree
     [[1, 3, 3, 3], { index: 4, term: 2 }, { index: 1, term: 1 }], // terms above the leader's cannot
@@ -377,7 +377,7 @@ test("L9 the hint skips what cannot agree and nothing that can", () => {
   }
 });
 
-test("L2 L9 figure 7's worst followers apply the same commands", () => {
+test("L2 L9 the most divergent follower of figure 7 applies the same commands as the leader", () => {
   const pasts = {
     1: { terms: [1, 1, 1, 4, 4, 5, 5, 6, 6, 6], term: 7 },
     2: { terms: [1, 1, 1, 2, 2, 2, 3, 3, 3, 3, 3], term: 7 },
@@ -392,7 +392,7 @@ test("L2 L9 figure 7's worst followers apply the same commands", () => {
   expect(applied(2).length).toBe(11);
 });
 
-test("X4 what comes before an entry that cannot be read is kept and acknowledged, and nothing else", () => {
+test("X4 a follower stores and acknowledges only the entries before an unreadable entry", () => {
   const solo = new Solo({ terms: [1] });
   const first = append(solo.from(2, 1), { previous: { index: 1, term: 1 }, terms: [1], commitIndex: 9 });
   const [answer] = solo.answers({ ...first, unreadable: "of another age" });
@@ -403,7 +403,7 @@ test("X4 what comes before an entry that cannot be read is kept and acknowledged
   expect([solo.raft.view.unreadable, solo.raft.view.log.lastIndex]).toEqual([null, 3]); // another leader, another entry
 });
 
-test("X4 a follower that cannot read an entry counts up to there, and is sent nothing more in this incarnation", () => {
+test("X4 the leader stops replicating at an entry that a follower cannot read, until it restarts", () => {
   const solo = new Solo();
   solo.lead();
   for (let i = 0; i < 3; i++) solo.input((raft) => raft.propose(new Uint8Array(1)));
@@ -433,7 +433,7 @@ test("X4 a follower that cannot read an entry counts up to there, and is sent no
   expect(appends()).toBe(1);
 });
 
-describe("what is committed", () => {
+describe("the commit index", () => {
   const commits = (cluster: Cluster): readonly number[] =>
     cluster.ids.map((id) => cluster.raft(id).view.log.commitIndex);
 
@@ -461,7 +461,7 @@ describe("what is committed", () => {
     expect(commits(cluster)).toEqual([3, 2, 2]);
   });
 
-  test("is sent alone when no entry came for a while", () => {
+  test("is sent separately if no entry follows within the notification delay", () => {
     const cluster = settled();
     cluster.propose(1, "a");
     cluster.deliver();
@@ -471,7 +471,7 @@ describe("what is committed", () => {
     expect(cluster.raft(1).deadline).toBeGreaterThan(cluster.now);
   });
 
-  test("is sent at once to a follower with a waiting read, also when no heartbeat is needed for it", () => {
+  test("is sent immediately to a follower with a pending read, even without a heartbeat round", () => {
     const cluster = settled();
     cluster.run(testLimits.heartbeatMs);
     cluster.propose(1, "a");

@@ -1,4 +1,4 @@
-/** The part of rule P13 that a leader can see by itself: a follower whose disk lost what it had acknowledged. */
+/** The part of rule P13 that a leader can detect alone: a follower whose disk lost acknowledged entries. */
 import { expect, test } from "bun:test";
 import { Cluster, testLimits } from "./harness.ts";
 import { Solo } from "./solo.ts";
@@ -32,7 +32,7 @@ function refuse(
   });
 }
 
-test("P13 a follower that comes back with less than it acknowledged is not counted any more", () => {
+test("P13 a follower that has lost acknowledged entries no longer counts toward a quorum", () => {
   for (const last of [0, 3]) {
     const solo = acknowledged(5);
     expect(solo.raft.view.log.commitIndex).toBe(5);
@@ -70,7 +70,7 @@ test("P13 a follower that comes back with less than it acknowledged is not count
   }
 });
 
-test("P13 a follower that was only restarted, or has more than it acknowledged, is counted again", () => {
+test("P13 a restarted follower that kept its acknowledged entries counts toward a quorum again", () => {
   const solo = acknowledged(5);
   solo.input((raft) => raft.propose(new Uint8Array(1)));
   refuse(solo, { boot: 2, previousIndex: 6, last: 5 });
@@ -85,7 +85,7 @@ test("P13 a follower that was only restarted, or has more than it acknowledged, 
   expect(solo.raft.view.log.commitIndex).toBe(6);
 });
 
-test("P13 restarts of honest nodes are never taken for a loss", () => {
+test("P13 a normal restart is never mistaken for data loss", () => {
   for (let seed = 1; seed <= 20; seed++) {
     const cluster = new Cluster({ voters: 3, seed });
     cluster.elect(1);

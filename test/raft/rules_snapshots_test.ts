@@ -1,4 +1,4 @@
-/** Rules S1 to S6, E1, E8 and P15 in the core: what snapshots do to a log, and how they come to a follower. */
+/** Rules S1 to S6, E1, E8 and P15 in the core: log compaction and snapshot transfer. */
 import { expect, test } from "bun:test";
 import type { EntryId, InstallSnapshot, Message, Term } from "../../src/raft/mod.ts";
 import { Cluster } from "./harness.ts";
@@ -66,7 +66,7 @@ function untilFirstChunk(cluster: Cluster): void {
   }
 }
 
-test("S1 a snapshot is of what is applied, and nothing beyond it is compacted", () => {
+test("S1 a snapshot covers only applied entries, and compaction never goes beyond the snapshot", () => {
   const cluster = new Cluster({ voters: 3 });
   cluster.elect(1);
   cluster.propose(1, "not committed");
@@ -79,7 +79,7 @@ test("S1 a snapshot is of what is applied, and nothing beyond it is compacted", 
   expect(log.firstIndex).toBe(1);
 });
 
-test("S1 the write that forgets the log names the snapshot that stands for it", () => {
+test("S1 the write that compacts the log also records the snapshot", () => {
   const cluster = new Cluster({ voters: 1 });
   cluster.elect(1);
   for (const text of ["a", "b", "c"]) cluster.propose(1, text);
@@ -106,20 +106,20 @@ test("S1 the write that forgets the log names the snapshot that stands for it", 
   expect([node.raft.view.log.firstIndex, node.raft.view.log.lastIndex, node.applied.length]).toEqual([6, 5, 5]);
 });
 
-test("S2 a snapshot of what is committed is ignored, and answered with the commit index", () => {
+test("S2 a snapshot of committed entries is ignored and gets the commit index in response", () => {
   const solo = following(new Solo({ terms: [1, 1, 1, 1] }));
   solo.step({ ...append(solo.from(2, 1), { previous: { index: 4, term: 1 }, commitIndex: 3 }) });
   expect(outcomes(solo.answers(chunkOf(solo, { index: 2, term: 1 })))).toEqual(["accepted 3"]);
   expect(solo.terms).toEqual([1, 1, 1, 1]);
 });
 
-test("S2 a snapshot that contradicts what is committed stops the process", () => {
+test("S2 a snapshot that contradicts a committed entry stops the process", () => {
   const solo = following(new Solo({ terms: [1, 1, 2, 2] }));
   solo.step({ ...append(solo.from(2, 2), { previous: { index: 4, term: 2 }, commitIndex: 3 }) });
   expect(() => solo.step(chunkOf(solo, { index: 3, term: 1 }))).toThrow("contradicts a committed entry");
 });
 
-test("S2 where the log leads to the snapshot, it commits up to there and keeps what follows", () => {
+test("S2 a snapshot that matches the log advances the commit index and keeps later entries", () => {
   const solo = new Solo({ terms: [1, 1, 2, 2, 2] });
   const answers = solo.answers(chunkOf(solo, { index: 3, term: 2 }));
   expect(outcomes(answers)).toEqual(["accepted 3"]);
@@ -129,9 +129,9 @@ test("S2 where the log leads to the snapshot, it commits up to there and keeps w
 
 for (const [what, terms] of [
   ["is shorter", [1, 1]],
-  ["has another entry there", [1, 1, 1, 1, 1, 1, 1]],
+  ["has a conflicting entry", [1, 1, 1, 1, 1, 1, 1]],
 ] as const) {
-  test(`S2 where the log ${what}, all of it goes`, () => {
+  test(`S2 installing a snapshot discards the entire log if the log ${what}`, () => {
     const solo = following(new Solo({ terms, hardState: { term: 3, vote: null } }));
     const snapshot = { index: 5, term: 2 };
     solo.step(chunkOf(solo, snapshot));
@@ -149,7 +149,7 @@ for (const [what, terms] of [
   });
 }
 
-test("S3 whatever part of an installation a power cut leaves, the log and its snapshot belong together", () => {
+test("S3 the log and the snapshot stay consistent after a power loss at any point of an install", () => {
   for (const durable of [0, 1, 2]) {
     const cluster = lagging({ chunkBytesMax: 1000 });
     untilFirstChunk(cluster);
@@ -169,7 +169,7 @@ test("S3 whatever part of an installation a power cut leaves, the log and its sn
   }
 });
 
-test("S3 nothing is promised of a snapshot before the new log is durable", () => {
+test("S3 a snapshot is acknowledged only after the new log is durable", () => {
   const cluster = lagging({ chunkBytesMax: 1000 });
   untilFirstChunk(cluster);
   const node = cluster.node(3);
@@ -181,7 +181,7 @@ test("S3 nothing is promised of a snapshot before the new log is durable", () =>
   expect(outcomes(promised)).toEqual(["accepted 7"]);
 });
 
-test("S4 a newer snapshot takes the place of one that is arriving, and an older one does not", () => {
+test("S4 a newer snapshot replaces a partially received snapshot, and an older snapshot is ignored", () => {
   const solo = following(new Solo({ terms: [1], hardState: { term: 3, vote: null } }));
   const half = { length: 50 };
   expect(outcomes(solo.answers(chunkOf(solo, { index: 5, term: 2 }, half)))).toEqual(["received 50"]);
@@ -195,7 +195,7 @@ test("S4 a newer snapshot takes the place of one that is arriving, and an older 
   ]);
 });
 
-test("S5 chunks may come twice and in disorder: each is taken once, in order", () => {
+test("S5 duplicate and reordered chunks are each accepted once, in order", () => {
   const solo = following(new Solo({ terms: [1], hardState: { term: 3, vote: null } }));
   const snapshot = { index: 5, term: 2 };
   const [first, second, third] = [0, 40, 80].map((offset) =>
@@ -211,7 +211,7 @@ test("S5 chunks may come twice and in disorder: each is taken once, in order", (
   expect(solo.chunks.map((chunk) => chunk.offset)).toEqual([0, 40, 80]);
 });
 
-test("S5 a transfer of another session or another leader begins at its beginning", () => {
+test("S5 a snapshot transfer from another session or leader restarts at offset 0", () => {
   const solo = following(new Solo({ terms: [1], hardState: { term: 3, vote: null } }));
   const snapshot = { index: 5, term: 2 };
   solo.step(chunkOf(solo, snapshot, { length: 40, session: 4 }));
@@ -224,7 +224,7 @@ test("S5 a transfer of another session or another leader begins at its beginning
   expect(outcomes(solo.answers(next))).toEqual(["received null"]);
 });
 
-test("S5 a chunk counts as a heartbeat of the leader", () => {
+test("S5 a snapshot chunk resets the election timer", () => {
   const solo = following(new Solo({ terms: [1], hardState: { term: 3, vote: null } }));
   solo.tick(500);
   const before = solo.raft.deadline;
@@ -233,14 +233,14 @@ test("S5 a chunk counts as a heartbeat of the leader", () => {
   expect(solo.raft.deadline).not.toBe(before);
 });
 
-test("S5 a snapshot that proves damaged is asked for again", () => {
+test("S5 a corrupt snapshot is transferred again", () => {
   const cluster = lagging({ chunkBytesMax: 20 });
   cluster.node(3).damagedInstalls = 1;
   cluster.runUntil(() => cluster.node(3).applied.length === 8, 5000);
   expect(cluster.node(3).damagedInstalls).toBe(0);
 });
 
-test("S6 a transfer of which nothing arrives is begun anew after an election timeout", () => {
+test("S6 a stalled snapshot transfer restarts after an election timeout", () => {
   const cluster = lagging({ chunkBytesMax: 20 });
   untilFirstChunk(cluster);
   cluster.deliver({ to: 3, kind: "InstallSnapshot" });
@@ -261,7 +261,7 @@ test("S6 a transfer of which nothing arrives is begun anew after an election tim
   expect(cluster.node(3).applied.length).toBe(8);
 });
 
-test("S6 a snapshot arrives over a way on which each chunk takes longer than an election timeout", () => {
+test("S6 a snapshot transfer completes even if each chunk takes longer than an election timeout", () => {
   const cluster = lagging({ chunkBytesMax: 20 });
   untilFirstChunk(cluster);
   const isChunk = ({ kind }: Message): boolean => kind === "InstallSnapshot";
@@ -283,7 +283,7 @@ test("S6 a snapshot arrives over a way on which each chunk takes longer than an 
   expect(sent).toBeLessThan(25);
 });
 
-test("S6 a snapshot that the log has compacted past is given up for the newest", () => {
+test("S6 the leader switches to the newest snapshot if the log is compacted past the one in flight", () => {
   const cluster = lagging({ chunkBytesMax: 20, inflightChunksMax: 1 });
   untilFirstChunk(cluster);
   expect(cluster.progress(1, 3).sending?.snapshot.index).toBe(7);
@@ -296,7 +296,7 @@ test("S6 a snapshot that the log has compacted past is given up for the newest",
   expect(cluster.node(3).applied.length).toBe(9);
 });
 
-test("L10 the window of chunks opens while they arrive, and closes when they do not", () => {
+test("L10 the chunk window grows with acknowledgements and shrinks on loss", () => {
   const cluster = lagging({ chunkBytesMax: 5, inflightChunksMax: 4 });
   untilFirstChunk(cluster);
   const onTheirWay = (): number => cluster.pool.filter((message) => message.kind === "InstallSnapshot").length;
@@ -319,7 +319,7 @@ test("L10 the window of chunks opens while they arrive, and closes when they do 
   expect(cluster.node(3).applied.length).toBe(8);
 });
 
-test("L10 a chunk that does not arrive is sent again ever more seldom: it may be on a slow way that heartbeats overtake", () => {
+test("L10 an unacknowledged chunk is resent with exponential backoff", () => {
   const cluster = lagging({ chunkBytesMax: 5, inflightChunksMax: 1 });
   untilFirstChunk(cluster);
   const again: number[] = [];
@@ -334,7 +334,7 @@ test("L10 a chunk that does not arrive is sent again ever more seldom: it may be
   expect(again).toEqual([1, 2, 4, 8]);
 });
 
-test("L10 a follower that has everything gets no snapshot, although the leader had not heard so", () => {
+test("L10 an up-to-date follower gets no snapshot even if the leader did not know its progress", () => {
   const terms = [1, 1, 2, 2];
   const cluster = new Cluster({ voters: 3, pasts: { 1: { terms }, 2: { terms }, 3: { terms } } });
   cluster.isolate(3);
@@ -346,7 +346,7 @@ test("L10 a follower that has everything gets no snapshot, although the leader h
   expect(cluster.node(3).raft.view.snapshot).toBe(null);
 });
 
-test("E1 the last entry may be in the snapshot", () => {
+test("E1 the up-to-date check uses the snapshot's last entry if the log is empty", () => {
   const solo = new Solo({ compacted: { index: 100, term: 3 } });
   const vote = (lastLog: EntryId): Message => ({ kind: "RequestVote", ...solo.from(2, 9), lastLog, transfer: false });
   const granted = (message: Message): boolean | null => {
@@ -358,7 +358,7 @@ test("E1 the last entry may be in the snapshot", () => {
   expect(granted(vote({ index: 100, term: 3 }))).toBe(true);
 });
 
-test("E8 a follower that is receiving a snapshot does not campaign until it gives the snapshot up", () => {
+test("E8 a follower that is receiving a snapshot does not campaign until it abandons the transfer", () => {
   const solo = following(new Solo({ terms: [1], hardState: { term: 3, vote: null } }));
   solo.step(chunkOf(solo, { index: 5, term: 2 }, { length: 40 }));
   solo.take();
@@ -369,13 +369,13 @@ test("E8 a follower that is receiving a snapshot does not campaign until it give
   expect(outcomes(solo.take())).toEqual(["RequestPreVote", "RequestPreVote"]);
 });
 
-test("P15 after a restart all that the snapshot holds is committed, and nothing else", () => {
+test("P15 after a restart, the commit index starts at the snapshot index", () => {
   const solo = new Solo({ compacted: { index: 100, term: 3 }, terms: [3, 4] });
   const { log } = solo.raft.view;
   expect([log.commitIndex, log.appliedIndex, log.lastIndex]).toEqual([100, 100, 102]);
 });
 
-test("S6 a snapshot that is refused each time is sent more and more seldom", () => {
+test("S6 a snapshot that is repeatedly rejected is resent with increasing backoff", () => {
   const cluster = new Cluster({ voters: 3, limits: { chunkBytesMax: 10 } });
   cluster.isolate(3);
   cluster.elect(1);

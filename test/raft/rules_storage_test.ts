@@ -1,4 +1,4 @@
-/** Rules P1 to P6, P14 and P15: what must be on disk before what, as far as the core decides it. */
+/** Rules P1 to P6, P14 and P15: the persistence ordering that the core enforces. */
 import { expect, test } from "bun:test";
 import type { Message, NodeId } from "../../src/raft/mod.ts";
 import { Cluster, textOf } from "./harness.ts";
@@ -25,7 +25,7 @@ function votesFor(cluster: Cluster, candidate: NodeId): number {
   ).length;
 }
 
-test("P1 a vote that was lost in a crash was never sent, and may be given to another", () => {
+test("P1 a vote lost in a crash was never sent, so the node may vote for another candidate", () => {
   const cluster = twoCandidates();
   expect(votesFor(cluster, 1)).toBe(0);
   cluster.crash(2);
@@ -36,7 +36,7 @@ test("P1 a vote that was lost in a crash was never sent, and may be given to ano
   expect([votesFor(cluster, 1), votesFor(cluster, 3)]).toEqual([0, 1]);
 });
 
-test("P1 a vote that reached the disk binds after a crash, sent or not", () => {
+test("P1 a persisted vote is binding after a crash, whether or not it was sent", () => {
   for (const told of [true, false]) {
     const cluster = twoCandidates();
     if (told) cluster.node(2).complete(1);
@@ -50,7 +50,7 @@ test("P1 a vote that reached the disk binds after a crash, sent or not", () => {
   }
 });
 
-test("P1 a refusal waits for the term that it tells", () => {
+test("P1 a vote rejection is sent only after the new term is persisted", () => {
   const solo = new Solo({ terms: [2], autoDisk: false });
   const answers = solo.answers({ kind: "RequestVote", ...solo.from(2, 5), lastLog: none, transfer: false });
   expect(answers).toEqual([]);
@@ -58,7 +58,7 @@ test("P1 a refusal waits for the term that it tells", () => {
   expect(solo.take().map((message) => message.kind)).toEqual(["RequestVoteResponse"]);
 });
 
-test("P1 a candidate asks for votes only once its own is on disk, and does not count it before", () => {
+test("P1 a candidate persists its own vote before it counts that vote or requests others", () => {
   const solo = new Solo({ autoDisk: false, voters: 1 });
   solo.tick(2000);
   expect(solo.raft.view.role.kind).toBe("candidate");
@@ -73,7 +73,7 @@ test("P1 a candidate asks for votes only once its own is on disk, and does not c
   expect(other.take().map((message) => message.kind)).toEqual(["RequestVote", "RequestVote"]);
 });
 
-test("P1 answers to heartbeats and pre-votes wait for a term that is not on disk, and only for that", () => {
+test("P1 heartbeat and pre-vote responses wait for the term to be persisted, but not for entries", () => {
   const solo = new Solo({ autoDisk: false });
   const heartbeat: Message = { kind: "Heartbeat", ...solo.from(2, 3), commitIndex: 0, round: 1, session: 1 };
   expect(solo.answers(heartbeat)).toEqual([]);
@@ -84,7 +84,7 @@ test("P1 answers to heartbeats and pre-votes wait for a term that is not on disk
   expect(solo.answers({ ...heartbeat, round: 2 }).map((message) => message.kind)).toEqual(["HeartbeatResponse"]);
 });
 
-test("P2 a node alone commits nothing before its own disk has it", () => {
+test("P2 a single node commits an entry only after persisting it", () => {
   const cluster = new Cluster({ voters: 1 });
   cluster.run(2000);
   const node = cluster.node(1);
@@ -102,7 +102,7 @@ test("P2 a node alone commits nothing before its own disk has it", () => {
   expect(node.applied.map((entry) => textOf(entry.payload))).toEqual(["", "", "y"]);
 });
 
-test("P2 the leader's copy does not count before its disk has it; a quorum of followers is enough", () => {
+test("P2 the leader's copy counts only once persisted, and a quorum of followers is sufficient", () => {
   const cluster = new Cluster({ voters: 3 });
   cluster.elect(1);
   cluster.node(1).autoDisk = false;
@@ -119,7 +119,7 @@ test("P2 the leader's copy does not count before its disk has it; a quorum of fo
   expect(cluster.raft(1).view.log.commitIndex).toBe(3);
 });
 
-test("P2 an entry that only the leader has is not committed", () => {
+test("P2 an entry stored only on the leader is not committed", () => {
   const cluster = new Cluster({ voters: 3 });
   cluster.elect(1);
   cluster.isolate(1);
@@ -133,7 +133,7 @@ test("P2 an entry that only the leader has is not committed", () => {
   expect(cluster.node(1).applied.map((entry) => textOf(entry.payload))).toEqual(["", ""]);
 });
 
-test("P2 an acknowledgement leaves only when the entries are on disk", () => {
+test("P2 an acknowledgement is sent only after the entries are persisted", () => {
   const solo = new Solo({ autoDisk: false });
   expect(solo.answers(append(solo.from(2, 1), { previous: none, terms: [1, 1] }))).toEqual([]);
   expect(solo.answers(append(solo.from(2, 1), { previous: none, terms: [1, 1] }))).toEqual([]); // nor does a repeat hurry it
@@ -157,7 +157,7 @@ test("P2 an acknowledgement is dropped when a later leader overwrites the entrie
   ]);
 });
 
-test("P3 a term is on disk no later than its entries, wherever the power goes", () => {
+test("P3 a term is persisted no later than its entries, whenever power is lost", () => {
   for (let reached = 0; reached <= 1; reached++) {
     const cluster = new Cluster({ voters: 3, pasts: { 1: { term: 4 }, 2: { term: 1 }, 3: { term: 4 } } });
     cluster.node(2).autoDisk = false;
@@ -178,11 +178,11 @@ test("P3 a term is on disk no later than its entries, wherever the power goes", 
   }
 });
 
-test("P3 a log with an entry above the stored term is refused", () => {
+test("P3 a log with an entry above the stored term is rejected at startup", () => {
   expect(() => new Solo({ terms: [1, 5], hardState: { term: 4, vote: null } })).toThrow("term");
 });
 
-test("P4 a vote outlives every step down and restart inside its term", () => {
+test("P4 a vote survives step-downs and restarts within its term", () => {
   const cluster = new Cluster({ voters: 5, pasts: { 2: { term: 7, vote: 1 } } });
   cluster.step({
     kind: "Heartbeat",
@@ -218,7 +218,7 @@ test("P4 a vote outlives every step down and restart inside its term", () => {
   expect(cluster.node(2).durable.hardState).toEqual({ term: 7, vote: 1 });
 });
 
-test("P4 a leader that steps down without a quorum still has voted for itself", () => {
+test("P4 a leader that steps down without a quorum keeps its vote for itself", () => {
   const cluster = new Cluster({ voters: 3 });
   cluster.elect(1);
   cluster.isolate(1);
@@ -237,7 +237,7 @@ test("P4 a leader that steps down without a quorum still has voted for itself", 
   expect(answer?.kind === "RequestVoteResponse" && answer.granted).toBe(false);
 });
 
-test("P5 a cut and what replaces it are one write: the disk has the old log or the new one", () => {
+test("P5 truncating the log and appending the replacement entries is one atomic write", () => {
   const old = [1, 1, 1, 1, 2, 2, 2, 2, 2, 2];
   const next = [1, 1, 1, 1, 3, 3, 3];
   for (let reached = 0; reached <= 1; reached++) {
@@ -265,7 +265,7 @@ test("P5 a cut and what replaces it are one write: the disk has the old log or t
   }
 });
 
-test("P6 a late completion does not vouch for overwritten entries", () => {
+test("P6 a late write completion does not mark overwritten entries as durable", () => {
   const solo = new Solo({ terms: [1, 1, 1, 1], autoDisk: false, voters: 5 });
   solo.step(append(solo.from(2, 1), { previous: { index: 4, term: 1 }, terms: [1, 1] }));
   solo.take();
@@ -280,7 +280,7 @@ test("P6 a late completion does not vouch for overwritten entries", () => {
   expect(answer?.kind === "AppendEntriesResponse" && answer.outcome).toEqual({ kind: "accepted", matchIndex: 6 });
 });
 
-test("P6 the same term again at the same place: only its own completion counts", () => {
+test("P6 an entry rewritten with the same index and term is durable only after its own write", () => {
   const solo = new Solo({ terms: [1], autoDisk: false, voters: 5 });
   const acknowledged = (): readonly number[] =>
     solo
@@ -303,7 +303,7 @@ test("P6 the same term again at the same place: only its own completion counts",
   expect(acknowledged()).toEqual([3, 2, 3]); // each to the leader of its own term
 });
 
-test("P14 every incarnation applies the same entries from the first one on, without a gap or a repeat", () => {
+test("P14 every incarnation applies the same entries from the start, without gaps or duplicates", () => {
   const cluster = new Cluster({ voters: 3, limits: { applyBytesMax: 1 } });
   cluster.elect(1);
   const expected = [""];
@@ -320,7 +320,7 @@ test("P14 every incarnation applies the same entries from the first one on, with
   }
 });
 
-test("P14 entries are handed out within the limit of a turn, at least one, and reported no further", () => {
+test("P14 committed entries are delivered in bounded batches, and appliedIndex cannot pass them", () => {
   const solo = new Solo({ autoDisk: false, limits: { applyBytesMax: 7 } });
   solo.input((raft) => raft.step(append(solo.from(2, 1), { previous: none, terms: [1, 1, 1, 1], commitIndex: 4 }), 0));
   expect(solo.committed.map((entry) => entry.index)).toEqual([1, 2]); // three bytes each
@@ -330,7 +330,7 @@ test("P14 entries are handed out within the limit of a turn, at least one, and r
   expect(() => solo.raft.applied(5)).toThrow("handed out");
 });
 
-test("P15 after a restart a commit index above the log is only a hint", () => {
+test("P15 after a restart, a leader's commit index beyond the log is capped at the last index", () => {
   const solo = new Solo({ terms: [1, 1, 1, 1, 1, 1, 1], boot: 2 });
   expect(solo.raft.view.log.commitIndex).toBe(0);
   solo.step({ kind: "Heartbeat", ...solo.from(2, 1), commitIndex: 9, round: 1, session: 1 });
@@ -339,7 +339,7 @@ test("P15 after a restart a commit index above the log is only a hint", () => {
   expect(solo.raft.view.log.commitIndex).toBe(9);
 });
 
-test("P15 a node alone commits and applies its log again on start", () => {
+test("P15 a single node commits and reapplies its log on startup", () => {
   const cluster = new Cluster({ voters: 1, pasts: { 1: { terms: [1, 1, 2] } } });
   cluster.run(2500);
   expect(cluster.node(1).applied.map((entry) => entry.index)).toEqual([1, 2, 3, 4]);

@@ -1,4 +1,4 @@
-/** Rules T1 to T3: handing leadership over. */
+/** Rules T1 to T3: leadership transfer. */
 import { expect, test } from "bun:test";
 import { seededRandom } from "../../src/lib/random.ts";
 import type { Message, NodeId } from "../../src/raft/mod.ts";
@@ -20,7 +20,7 @@ function roleOf(cluster: Cluster, id: NodeId): string {
   return cluster.raft(id).view.role.kind;
 }
 
-test("T1 the target takes over in one term, and a transfer back works as well", () => {
+test("T1 the target becomes leader in the next term and can transfer leadership back", () => {
   const cluster = led();
   expect(cluster.transfer(1, 2)).toEqual({ ok: true });
   cluster.deliver();
@@ -30,7 +30,7 @@ test("T1 the target takes over in one term, and a transfer back works as well", 
   expect([cluster.leader, cluster.raft(1).view.term]).toEqual([1, 3]);
 });
 
-test("T1 while it lasts nothing is proposed, and it ends after one election timeout", () => {
+test("T1 a transfer blocks proposals and is aborted after one election timeout", () => {
   const cluster = led();
   cluster.isolate(3);
   cluster.transfer(1, 3);
@@ -44,7 +44,7 @@ test("T1 while it lasts nothing is proposed, and it ends after one election time
   expect(cluster.leader).toBe(1);
 });
 
-test("T1 a deadline between two heartbeats is kept", () => {
+test("T1 a transfer times out on schedule even if its deadline falls between two heartbeats", () => {
   const cluster = led();
   cluster.isolate(3);
   cluster.run(50);
@@ -53,7 +53,7 @@ test("T1 a deadline between two heartbeats is kept", () => {
   expect(cluster.propose(1, "x").ok).toBe(true);
 });
 
-test("T1 the target gets TimeoutNow only once it stores everything", () => {
+test("T1 the target gets TimeoutNow only after it has caught up", () => {
   const cluster = led({ limits: { appendBytesMax: 1, inflightMessagesMax: 1 } });
   cluster.isolate(3);
   for (let i = 0; i < 5; i++) cluster.propose(1, `${i}`);
@@ -74,7 +74,7 @@ test("T1 the target gets TimeoutNow only once it stores everything", () => {
   expect(termsOf(cluster.raft(3).view)).toEqual([1, 1, 1, 1, 1, 1, 2]);
 });
 
-test("T1 nothing is said to a target that lags, and at once to one that does not", () => {
+test("T1 TimeoutNow is withheld while the target lags and sent as soon as it catches up", () => {
   const solo = new Solo();
   solo.lead();
   solo.acknowledge(3, 1);
@@ -95,7 +95,7 @@ test("T1 nothing is said to a target that lags, and at once to one that does not
   expect(solo.raft.propose(new Uint8Array(1)).ok).toBe(false);
 });
 
-test("T1 a TimeoutNow that was lost is said again with the next heartbeat, and not more often", () => {
+test("T1 a lost TimeoutNow is resent with the next heartbeat, and no sooner", () => {
   const cluster = led();
   cluster.transfer(1, 2);
   expect(cluster.take({ kind: "TimeoutNow" }).length).toBe(1);
@@ -105,7 +105,7 @@ test("T1 a TimeoutNow that was lost is said again with the next heartbeat, and n
   expect(cluster.leader).toBe(2);
 });
 
-test("T1 without a target the voter that stores most takes over", () => {
+test("T1 a transfer without a target selects the most up-to-date voter", () => {
   const cluster = new Cluster({ voters: 3, learners: 1 });
   cluster.elect(1);
   cluster.isolate(2);
@@ -117,7 +117,7 @@ test("T1 without a target the voter that stores most takes over", () => {
   expect(cluster.leader).toBe(3);
 });
 
-test("T1 under load a transfer on a clean network succeeds in one round and loses nothing", () => {
+test("T1 a transfer under load on a reliable network succeeds in one election and loses no writes", () => {
   let succeeded = 0;
   const runs = 200;
   for (let seed = 1; seed <= runs; seed++) {
@@ -141,7 +141,7 @@ test("T1 under load a transfer on a clean network succeeds in one round and lose
   expect(succeeded).toBeGreaterThanOrEqual(0.99 * runs);
 });
 
-test("T2 the target asks for votes at once, in the next term, with the flag", () => {
+test("T2 the target immediately requests votes for the next term with the transfer flag", () => {
   const solo = new Solo();
   solo.step(append(solo.from(2, 5), { previous: none }));
   solo.take();
@@ -154,7 +154,7 @@ test("T2 the target asks for votes at once, in the next term, with the flag", ()
   expect(sent.every((message) => message.kind === "RequestVote" && message.transfer)).toBe(true);
 });
 
-test("T2 a flagged candidate gets votes of nodes that hear a leader, and even of that leader", () => {
+test("T2 the leader and its followers grant a vote request with the transfer flag", () => {
   const request = (solo: Solo, transfer: boolean): Message => ({
     kind: "RequestVote",
     ...solo.from(3, 2),
@@ -172,7 +172,7 @@ test("T2 a flagged candidate gets votes of nodes that hear a leader, and even of
   }
 });
 
-test("T2 the flag does not help a candidate whose log is shorter", () => {
+test("T2 the transfer flag does not help a candidate with a shorter log", () => {
   const solo = new Solo({ terms: [1, 1] });
   const [answer] = solo.answers({
     kind: "RequestVote",
@@ -183,7 +183,7 @@ test("T2 the flag does not help a candidate whose log is shorter", () => {
   expect(answer?.kind === "RequestVoteResponse" && answer.granted).toBe(false);
 });
 
-test("T2 an election that the flagged candidate did not win begins again with a pre-vote", () => {
+test("T2 a target that does not win the transfer election falls back to pre-vote", () => {
   const solo = new Solo();
   solo.step(append(solo.from(2, 1), { previous: none }));
   solo.step({ kind: "TimeoutNow", ...solo.from(2, 1) });
@@ -194,7 +194,7 @@ test("T2 an election that the flagged candidate did not win begins again with a 
   expect(solo.take().map((message) => message.kind === "RequestVote" && message.transfer)).toEqual([false, false]);
 });
 
-test("T2 a TimeoutNow of another term, of another sender, or to a learner does nothing", () => {
+test("T2 a TimeoutNow from another term or from a non-leader starts no election", () => {
   const solo = new Solo();
   solo.step(append(solo.from(2, 7), { previous: none }));
   solo.take();
@@ -207,7 +207,7 @@ test("T2 a TimeoutNow of another term, of another sender, or to a learner does n
   expect([solo.raft.view.role.kind, solo.raft.view.term]).toEqual(["follower", 9]);
 });
 
-test("T2, M11: a TimeoutNow that was under way does nothing to a node that has heard meanwhile that it has left", () => {
+test("T2, M11: a node that knows of its removal ignores a delayed TimeoutNow", () => {
   const solo = new Solo();
   solo.step(append(solo.from(2, 1), { previous: none }));
   solo.step({ kind: "Removed", ...solo.from(2, 1) });
@@ -217,7 +217,7 @@ test("T2, M11: a TimeoutNow that was under way does nothing to a node that has h
   expect([solo.raft.view.role.kind, solo.raft.view.term, solo.take().length]).toEqual(["follower", 1, 0]);
 });
 
-test("T2 a captured TimeoutNow that is replayed later starts nothing", () => {
+test("T2 a replayed TimeoutNow starts no election", () => {
   const cluster = led({ learners: 1 });
   cluster.transfer(1, 2);
   const captured = cluster.take({ kind: "TimeoutNow" });
@@ -235,7 +235,7 @@ test("T2 a captured TimeoutNow that is replayed later starts nothing", () => {
   expect(cluster.leader).toBe(1);
 });
 
-test("T3 the leader itself, a learner and an unknown node are refused, and nothing is delayed", () => {
+test("T3 a transfer to the leader, a learner or an unknown node is rejected and blocks no proposals", () => {
   const cluster = led({ learners: 1 });
   expect(cluster.transfer(1, 1)).toEqual({ ok: false, reason: "alreadyLeader", leader: 1 });
   expect(cluster.transfer(1, 4)).toEqual({ ok: false, reason: "learner", leader: 1 });
@@ -244,13 +244,13 @@ test("T3 the leader itself, a learner and an unknown node are refused, and nothi
   expect(cluster.propose(1, "x").ok).toBe(true);
 });
 
-test("T3 a cluster of one has no target for a transfer", () => {
+test("T3 a cluster with one voter has no transfer target", () => {
   const cluster = new Cluster({ voters: 1, learners: 1 });
   cluster.elect(1);
   expect(cluster.transfer(1, null)).toEqual({ ok: false, reason: "unknownNode", leader: 1 });
 });
 
-test("T3 a second target is refused while the first is under way; the same one changes nothing", () => {
+test("T3 during a transfer, a different target is rejected and the same target is a no-op", () => {
   const cluster = led();
   cluster.isolate(3);
   cluster.transfer(1, 3);
@@ -264,7 +264,7 @@ test("T3 a second target is refused while the first is under way; the same one c
   expect(cluster.leader).toBe(2);
 });
 
-test("T3 stepping down ends it", () => {
+test("T3 stepping down aborts the transfer", () => {
   const cluster = led();
   cluster.isolate(3);
   cluster.transfer(1, 3);
@@ -287,7 +287,7 @@ test("T3 stepping down ends it", () => {
   expect(cluster.leader).toBe(1);
 });
 
-test("T3 a target that is down does not cost the leader its leadership", () => {
+test("T3 the leader stays leader if the target is down", () => {
   const cluster = led();
   cluster.crash(3);
   cluster.transfer(1, 3);
@@ -295,7 +295,7 @@ test("T3 a target that is down does not cost the leader its leadership", () => {
   expect([cluster.leader, cluster.raft(1).view.term]).toEqual([1, 1]);
 });
 
-test("T3 a target that crashes in the middle leaves a group that recovers", () => {
+test("T3 the group recovers if the target crashes during the transfer", () => {
   const cluster = led();
   cluster.transfer(1, 2);
   cluster.deliver({ kind: "TimeoutNow" });

@@ -1,4 +1,4 @@
-/** Runs test/scripts/*.txt and compares what happens with what is written there; UPDATE=1 writes it anew, to be read as a diff. */
+/** Runs test/scripts/*.txt and compares the output with the expected text. UPDATE=1 rewrites the files for review as a diff. */
 import { expect, test } from "bun:test";
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";

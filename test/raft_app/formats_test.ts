@@ -23,7 +23,7 @@ function payloadOf(boot: number, number: number, line: string, id = ""): Uint8Ar
   return Uint8Array.of(0x80, ...encodeBatch({ directory: 7, boot, number, time: 1 }, [command]));
 }
 
-test("the default codec keeps collections, big integers, dates, bytes and any key", () => {
+test("the default codec round-trips collections, big integers, dates, bytes and any key", () => {
   const value = {
     map: new Map([[1, new Set([2n ** 70n])]]),
     date: new Date(5),
@@ -50,7 +50,7 @@ test("duplicates, batches after a gap and batches of an earlier boot are skipped
   expect(journal.lines).toEqual(["a", "b", "c"]);
 });
 
-test("a snapshot restores byte by byte, with its request ids", () => {
+test("a snapshot can be restored one byte at a time, including its request ids", () => {
   const journal = new Journal();
   const adapter = new MachineAdapter(journal, messagePack);
   const sink = adapter.restore(1);
@@ -71,7 +71,7 @@ test("no command is applied while a snapshot iterates over the state", () => {
   expect(apply(adapter, payloadSample)).toBe(true);
 });
 
-test("the oldest request ids are forgotten beyond 100,000 ids or 32 MiB of results", () => {
+test("the oldest request ids are evicted beyond 100,000 ids or 32 MiB of results", () => {
   for (const [count, result] of [
     [100_000, ""],
     [32, new Uint8Array(1024 * 1024)],

@@ -55,7 +55,7 @@ const errorOf = (promise: Promise<unknown>): Promise<string> => promise.then(() 
 
 for (const kind of ["tcp", "udp", "tls"] as const) {
   test(
-    `followers propose, read, transfer and change members over ${kind}`,
+    `followers can propose, read, transfer leadership and change membership over ${kind}`,
     () =>
       withReplicas(3, async (start, list, directory) => {
         const options = kind === "tls" ? { tls: await nodeCertificate(directory) } : { transport: kind };

@@ -83,20 +83,20 @@ for (const [kind, text, mistake] of mistakes) {
   });
 }
 
-test("a simulation that cannot test anything fails", () => {
+test("a simulation with no seeds or no valid commands fails", () => {
   const machine = (): Journal => new Journal();
   expect(() => simulate({ machine, command: () => "", seeds: 1 })).toThrow("The line is empty");
   expect(() => simulate({ machine, command: () => "a", seeds: 0 })).toThrow("seeds must be");
 });
 
-test("a restore that keeps old state is found even if no replica falls behind", () => {
+test("a restore that keeps old state is detected even if no replica falls behind", () => {
   const merge = (state: State) => ({
     restore: (saved: State) => Object.assign(state, saved, { sum: state.sum + saved.sum }),
   });
   expect(failureOf(merge, { seed: 1, replicas: 1 }).kind).toBe("snapshot");
 });
 
-test("the deepest valid command fits into a snapshot", () => {
+test("a command with the maximum nesting depth fits into a snapshot", () => {
   const machine = (): StateMachine => {
     let state: unknown = null;
     return {

@@ -1,4 +1,4 @@
-/** What the system says of this process and of a data directory. */
+/** Operating system statistics for this process and for a data directory. */
 import { expect, test } from "bun:test";
 import { mkdirSync, openSync, closeSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -7,7 +7,7 @@ import { inTempDirectory } from "../helpers/temp_directory.ts";
 
 const runtime = { name: "bun", version: "1.2.3" } as const;
 
-test("the log is all files of the directory, and snapshots count apart", async () => {
+test("the log size covers all files in the data directory, and snapshots are counted separately", async () => {
   await inTempDirectory(async (directory) => {
     mkdirSync(join(directory, "snapshots"));
     for (const [name, bytes] of Object.entries({
@@ -29,7 +29,7 @@ test("the log is all files of the directory, and snapshots count apart", async (
 });
 
 test.skipIf(process.platform === "win32")(
-  "a directory that is gone is an error, and the process still has figures",
+  "a missing data directory is an error, and process statistics remain available",
   async () => {
     const machine = machineOf(runtime, { directory: "/there/is/no/such/directory", snapshots: "snapshots" });
     expect(

@@ -45,7 +45,7 @@ describe("SQLite adapter", () => {
   ];
 
   for (const [i, [value, type]] of cells.entries()) {
-    test(`cell ${i} of type ${type} comes back as it went in`, () =>
+    test(`value ${i} of type ${type} round-trips unchanged`, () =>
       withDatabase((database) => {
         database.exec("CREATE TABLE t (id INTEGER PRIMARY KEY, i INTEGER, s TEXT, b BLOB) STRICT");
         const column = typeof value === "number" ? "i" : typeof value === "string" ? "s" : "b";
@@ -55,7 +55,7 @@ describe("SQLite adapter", () => {
       }));
   }
 
-  test("rows are plain objects in order, and null stands for none", () =>
+  test("rows are returned in order as plain objects, and get returns null if there is no row", () =>
     withDatabase((database) => {
       database.exec("CREATE TABLE t (id INTEGER PRIMARY KEY, name TEXT); INSERT INTO t VALUES (1, 'a'), (2, 'b')");
       const select = database.prepare("SELECT * FROM t WHERE id >= ? ORDER BY id");
@@ -69,7 +69,7 @@ describe("SQLite adapter", () => {
       expect(Object.getPrototypeOf(select.get(2)) === Object.prototype).toBe(true);
     }));
 
-  test("a blob that was read belongs to the reader", () =>
+  test("a returned blob is a copy that the caller may modify", () =>
     withDatabase((database) => {
       database.exec("CREATE TABLE t (b BLOB); INSERT INTO t VALUES (x'0102')");
       const select = database.prepare("SELECT b FROM t");
@@ -78,14 +78,14 @@ describe("SQLite adapter", () => {
       expect(select.get()).toEqual({ b: new Uint8Array([1, 2]) });
     }));
 
-  test("a statement that was not read to its end holds nothing up", () =>
+  test("a partially read statement does not block a checkpoint", () =>
     withDatabase((database) => {
       database.exec("PRAGMA journal_mode = WAL; CREATE TABLE t (id INTEGER); INSERT INTO t VALUES (1), (2), (3)");
       expect(database.prepare("SELECT id FROM t").get()).toEqual({ id: 1 });
       expect(database.prepare("PRAGMA wal_checkpoint(TRUNCATE)").get()).toEqual({ busy: 0, log: 0, checkpointed: 0 });
     }));
 
-  test("closing releases the file although statements are left", () =>
+  test("close releases the file lock even with unfinalized statements", () =>
     withDatabase((other, path) => {
       const database = openSqlite(path);
       const begin = database.prepare("BEGIN EXCLUSIVE");
@@ -97,7 +97,7 @@ describe("SQLite adapter", () => {
       other.exec("BEGIN EXCLUSIVE");
     }));
 
-  test("errors carry primary codes", () =>
+  test("errors carry SQLite's primary result codes", () =>
     withDatabase((database) => {
       database.exec("CREATE TABLE t (id INTEGER PRIMARY KEY, b BLOB); INSERT INTO t (id) VALUES (1)");
       expect(codeOf(() => database.exec("nonsense"))).toBe("SQLITE_ERROR");
@@ -110,7 +110,7 @@ describe("SQLite adapter", () => {
       expect(codeOf(() => database.exec("INSERT INTO t (b) VALUES (zeroblob(99999))"))).toBe("SQLITE_FULL");
     }));
 
-  test("files that are no database, damaged or out of reach are told apart", () =>
+  test("inaccessible, corrupt and non-database files produce distinct error codes", () =>
     inTempDirectory((directory) => {
       const path = join(directory, "test.db");
       expect(codeOf(() => openSqlite(join(directory, "missing", "test.db")))).toBe("SQLITE_CANTOPEN");

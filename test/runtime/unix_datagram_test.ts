@@ -1,4 +1,4 @@
-/** Datagrams to Unix sockets, as they arrive. */
+/** Delivery of datagrams to Unix sockets. */
 import { join } from "node:path";
 import process from "node:process";
 import { expect, test } from "bun:test";
@@ -9,7 +9,7 @@ import { inTempDirectory } from "../helpers/temp_directory.ts";
 
 const isLinux = process.platform === "linux";
 
-test.skipIf(!isLinux)("a datagram arrives at a path and at a name of the abstract namespace, whole", async () => {
+test.skipIf(!isLinux)("a datagram is delivered intact to a socket path or an abstract socket name", async () => {
   const system = await (await currentRuntime()).openSocketFunctions();
   await inTempDirectory(async (directory) => {
     for (const path of [join(directory, "notify"), `@proa-test-${process.pid}`]) {
@@ -22,7 +22,7 @@ test.skipIf(!isLinux)("a datagram arrives at a path and at a name of the abstrac
   });
 });
 
-test.skipIf(!isLinux)("what nobody listens to is not sent, nor what is no path", async () => {
+test.skipIf(!isLinux)("sending fails if there is no listener or the path is invalid", async () => {
   const system = await (await currentRuntime()).openSocketFunctions();
   for (const path of ["/nowhere/notify", "@proa-nobody", "relative", "@", "", `/${"x".repeat(200)}`])
     expect([path, sendDatagram(system, path, "READY=1")]).toEqual([path, false]);

@@ -1,4 +1,4 @@
-/** Rights that change while something is under way: what was allowed before counts for nothing after. */
+/** Permission changes also apply to requests that are already in flight. */
 import { expect, test } from "bun:test";
 import { ByteWriter } from "../../src/lib/byte_writer.ts";
 import { Caller } from "../../src/service/access/caller.ts";
@@ -9,7 +9,7 @@ import { until, withCluster } from "./service_cluster.ts";
 import { pipelineOf } from "./test_pipeline.ts";
 import { basic, enableUsers, send, usersAndRoles } from "./users.ts";
 
-test("a write that is in flight while its right goes is checked again, and refused", async () => {
+test("an in-flight write is reauthorized and denied if its permission is revoked", async () => {
   const cluster = new TestCluster({ nodes: 1 });
   const node = cluster.leader();
   const setUp = new ByteWriter();
@@ -51,7 +51,7 @@ test("a write that is in flight while its right goes is checked again, and refus
   expect([ends, node.view(0).revision]).toEqual([["done", "FORBIDDEN"], revision]);
 });
 
-test("an open watch ends with the right to read, and shows nothing that came after", async () => {
+test("a watch ends when its read permission is revoked, and delivers no later changes", async () => {
   await withCluster(3, async (cluster) => {
     await enableUsers(cluster);
     const { url } = await cluster.follower();
@@ -73,7 +73,7 @@ test("an open watch ends with the right to read, and shows nothing that came aft
   });
 });
 
-test("a transaction is allowed as a whole: what it reads, and both of its branches", async () => {
+test("a transaction needs permissions for its comparisons and both branches", async () => {
   await withCluster(1, async (cluster) => {
     await enableUsers(cluster);
     const { url } = await cluster.leader();
@@ -95,7 +95,7 @@ test("a transaction is allowed as a whole: what it reads, and both of its branch
   });
 });
 
-test("nobody is believed to forward for another", async () => {
+test("a client that claims to forward a request gains no permissions", async () => {
   await withCluster(3, async (cluster) => {
     await enableUsers(cluster);
     const { url } = await cluster.leader();

@@ -1,6 +1,6 @@
 /**
- * The table in docs/operating/users.md of who is let in: asked of a real node, for each method of each route that there is, and each kind of
- * frame. A new route appears by itself, and this test fails until the page has its row: run it with UPDATE=1.
+ * Checks the access table in docs/operating/users.md against a real node, for each method of each route and each kind of
+ * frame. New routes are included automatically, and this test fails until the page has their rows: run it with UPDATE=1.
  */
 import { readFileSync, writeFileSync } from "node:fs";
 import { expect, test } from "bun:test";
@@ -52,7 +52,7 @@ const samples: Readonly<Record<string, { readonly path?: string; readonly body?:
 
 type Headers = Readonly<Record<string, string>>;
 
-test("each route and each kind of frame lets in those that the manual names, and no others", async () => {
+test("access to each route and frame kind matches the table in the manual", async () => {
   await withCluster(1, async (cluster) => {
     await enableUsers(cluster);
     const node = await cluster.leader();

@@ -1,4 +1,4 @@
-/** Requests that a page of a stranger may have made are refused, over HTTP and WebSocket, and all others served. */
+/** Host and Origin checks reject browser requests from unknown sites, over HTTP and WebSocket. */
 import { expect, test } from "bun:test";
 import { Admission } from "../../src/service/access/origin_check.ts";
 import { ProaError } from "../../src/lib/errors.ts";
@@ -23,7 +23,7 @@ function verdict(place: { hostname: string; allowedHosts?: string[] }, headers: 
 const loopback = { hostname: "127.0.0.1" };
 const network = { hostname: "0.0.0.0" };
 
-test("a node on loopback takes names that no name server gives away, and those of members", () => {
+test("a loopback node accepts only localhost, IP addresses and member names as Host", () => {
   const known =
     "localhost localhost:5001 LOCALHOST. a.localhost:1 127.0.0.1:5001 [::1]:5001 192.168.1.7 [fe80::1%25en0]:80 127.1";
   for (const host of [...known.split(" "), "kv.internal:9000", "node-2.internal", ""])
@@ -37,7 +37,7 @@ test("a node on loopback takes names that no name server gives away, and those o
     expect(verdict({ hostname }, { host: "evil.example" })).toBe("FORBIDDEN");
 });
 
-test("a node on a network checks Host only where hosts are allowed by name", () => {
+test("a node on a network interface checks Host only if allowed hosts are configured", () => {
   expect(verdict(network, { host: "balancer.example" })).toBe("served");
   const named = { ...network, allowedHosts: ["kv.example.org", "https://admin.example.org:8443/"] };
   for (const host of ["kv.example.org", "KV.example.org:9", "admin.example.org:8443", "10.0.0.1", "kv.internal"])
@@ -49,7 +49,7 @@ test("a node on a network checks Host only where hosts are allowed by name", () 
   );
 });
 
-test("an Origin is the service address of a member or an allowed host, wherever the node listens", () => {
+test("Origin must be a member's service address or an allowed host, on any listen address", () => {
   const allowedHosts = ["app.example.org", "dev.example.org:3000"];
   for (const place of [
     { ...loopback, allowedHosts },
@@ -77,7 +77,7 @@ test("an Origin is the service address of a member or an allowed host, wherever 
   }
 });
 
-test("requests of pages from unknown sites are refused before anything is written, and those of members are answered", () =>
+test("browser requests from unknown origins are rejected, and those from members are served", () =>
   withCluster(1, async (cluster) => {
     await cluster.leader();
     const { port } = cluster.one.service;

@@ -56,7 +56,7 @@ test(
   30_000,
 );
 
-test("retention spares other files, other clusters, and complete backups while new ones are partial", () =>
+test("retention keeps unrelated files, other clusters' backups and the last complete backups", () =>
   inTempDirectory(async (directory) => {
     const own = (at: number, complete = true): string => backupName(new Date(at), "aaaaaaaa", complete);
     const foreign = ["notes.txt", backupName(new Date(0), "bbbbbbbb", true)];

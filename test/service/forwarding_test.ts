@@ -1,4 +1,4 @@
-/** A follower hands a write to a leader that answers in every way that a network allows. Nothing may run twice. */
+/** A follower forwards a write to a leader that fails in various ways. No write may be applied twice. */
 import { expect, test } from "bun:test";
 import { ProaError } from "../../src/lib/errors.ts";
 import { withSlowProxy } from "../helpers/slow_proxy.ts";
@@ -39,7 +39,7 @@ function error(
   return new ProaError(code, `Cannot write: ${code}`);
 }
 
-test("a connection that breaks after the write was sent leaves it unknown, and it is not sent again", () =>
+test("a forwarded write whose connection breaks has an unknown outcome and is not resent", () =>
   withStub(
     (socket) => {
       socket.close(1011, "broken");
@@ -55,7 +55,7 @@ test("a connection that breaks after the write was sent leaves it unknown, and i
     },
   ));
 
-test("a leader that does not answer leaves it unknown, before the client gives up", () =>
+test("a forwarded write that gets no response is reported as unknown before the client times out", () =>
   withStub(
     () => undefined,
     async ({ stub, put }) => {
@@ -66,7 +66,7 @@ test("a leader that does not answer leaves it unknown, before the client gives u
     },
   ));
 
-test("an unknown outcome and a refusal for good are handed back, and not tried again", async () => {
+test("an unknown outcome or a final rejection is returned to the client without a retry", async () => {
   for (const code of ["OUTCOME_UNKNOWN", "OVERLOADED"] as const) {
     await withStub(
       (socket, asked) => {
@@ -81,7 +81,7 @@ test("an unknown outcome and a refusal for good are handed back, and not tried a
   }
 });
 
-test("an answer that says both unknown and not applied is taken for unknown", () =>
+test("a response that reports both unknown and not applied is treated as unknown", () =>
   withStub(
     (socket, asked) => {
       answerWith(socket, asked, "unknown", error("NOT_LEADER"));
@@ -92,7 +92,7 @@ test("an answer that says both unknown and not applied is taken for unknown", ()
     },
   ));
 
-test("results that are damaged leave it unknown", () =>
+test("a corrupt response from the leader makes the outcome unknown", () =>
   withStub(
     (socket, asked) => {
       answerOk(socket, { ...asked, body: new Uint8Array(21).fill(0xff) });
@@ -103,7 +103,7 @@ test("results that are damaged leave it unknown", () =>
     },
   ));
 
-test("a leader that cannot be reached is tried until the time is up, and nothing was applied", () =>
+test("a write to an unreachable leader is retried until its deadline, then fails as not applied", () =>
   withStub(
     () => undefined,
     async ({ stub, restore, put }) => {
@@ -117,7 +117,7 @@ test("a leader that cannot be reached is tried until the time is up, and nothing
     },
   ));
 
-test("a write that was definitely refused is tried again until there is a leader", async () => {
+test("a write with a retryable rejection is retried until the leader accepts it", async () => {
   for (const code of ["NOT_LEADER", "TRANSFERRING", "TOO_MANY_HOPS", "STOPPING"] as const) {
     let refusals = 0;
     await withStub(
@@ -133,7 +133,7 @@ test("a write that was definitely refused is tried again until there is a leader
   }
 });
 
-test("a write that is always refused ends as not applied", () =>
+test("a write that is rejected on every attempt fails as not applied", () =>
   withStub(
     (socket, asked) => {
       answerWith(socket, asked, "notApplied", error("TRANSFERRING"));
@@ -145,7 +145,7 @@ test("a write that is always refused ends as not applied", () =>
     },
   ));
 
-test("a write that is forwarded in a circle runs once, when the circle is broken", () =>
+test("a write in a forwarding loop is applied once after the loop is resolved", () =>
   withCluster(3, async (cluster) => {
     const leader = await cluster.leader();
     const follower = await cluster.follower();
@@ -166,7 +166,7 @@ test("a write that is forwarded in a circle runs once, when the circle is broken
     expect(read.headers.get("x-proa-version")).toBe("1");
   }));
 
-test("forwards to a leader whose connections take more than a second to open", () =>
+test("a follower forwards a write even if connecting to the leader takes more than a second", () =>
   withCluster(3, async (cluster) => {
     const leader = await cluster.leader();
     const { url } = await cluster.follower();

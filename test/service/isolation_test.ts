@@ -1,4 +1,4 @@
-/** Isolation between users, and the limits on what one request can put into the log or make a node build. */
+/** Isolation between users, and the limits on the log entries and responses that one request can produce. */
 import { expect, test } from "bun:test";
 import { digestOf, isPassword } from "../../src/auth/passwords.ts";
 import { RpcConnection, type RpcOutcome } from "../../src/client/rpc/connection.ts";
@@ -79,7 +79,7 @@ function withUsers(use: (node: ClusterNode) => Promise<void>): Promise<void> {
   });
 }
 
-test("two users with the same request id each run once, and the first id raises the feature level", () =>
+test("request ids are scoped per user, and the first id raises the feature level", () =>
   withUsers(async (node) => {
     const first = await txnAs("root", node, "secret");
     expect(node.node.view(0).level).toBe(levelOf.origins);
@@ -93,7 +93,7 @@ test("two users with the same request id each run once, and the first id raises 
     expect(node.node.view(0).revision).toBe(4);
   }));
 
-test("while the level cannot rise, the second user of a request id is rejected", () =>
+test("while the feature level cannot be raised, a second user of a request id is rejected", () =>
   withCluster(3, async (cluster) => {
     await enableUsers(cluster);
     const leader = await cluster.leader();
@@ -109,7 +109,7 @@ test("while the level cannot rise, the second user of a request id is rejected",
     expect(leader.node.view(0).level).toBe(levelOf.users);
   }));
 
-test("values in a response that an older build stored are withheld from a limited user", () =>
+test("values in a response that an older build stored are withheld from a restricted user", () =>
   withUsers(async (node) => {
     const commands = new ByteWriter();
     commands.bytes(readInTxn("secret"));
@@ -132,7 +132,7 @@ test("a client that claims to be a forwarding node does not get another user's r
     expect(outcome.kind === "done" && !Buffer.from(outcome.response.body).includes("classified")).toBe(true);
   }));
 
-test("a fingerprint that matches a different kind of request is rejected", () =>
+test("a request id and fingerprint reused for a different kind of request are rejected", () =>
   withUsers(async (node) => {
     const headers = { ...basic("root"), ...sameId };
     await send(node.url, "PUT /v1/kv/a", { headers });
@@ -162,7 +162,7 @@ test("an event stream ends when its user is deleted", () =>
     expect(await stream.text()).toContain("UNAUTHORIZED");
   }));
 
-test("a snapshot breaks off when its user loses the role root", () =>
+test("a snapshot download is aborted when its user loses the root role", () =>
   withUsers(async ({ url }) => {
     const headers = basic("root");
     for (let i = 0; i < 24; i++) await send(url, `PUT /v1/kv/${i}`, { headers, body: "x".repeat(1 << 20) });
@@ -176,7 +176,7 @@ test("a snapshot breaks off when its user loses the role root", () =>
     expect(await ending).toBe("broken off");
   }));
 
-test("a digest with other scrypt parameters is rejected, and a stored one matches no password", () =>
+test("a digest with unsupported scrypt parameters is rejected and matches no password", () =>
   withUsers(async (node) => {
     for (const log2N of [0, 40]) {
       const secret = Uint8Array.of(1, log2N, 8, 1, ...new Uint8Array(48));
@@ -186,7 +186,7 @@ test("a digest with other scrypt parameters is rejected, and a stored one matche
     }
   }));
 
-test("the leader proposes nothing that a follower would reject", () =>
+test("the leader does not propose a command that a follower would reject", () =>
   withUsers(async ({ node, service: { context }, url }) => {
     const before = node.status(0).last_index;
     expect(() => writeRules(new ByteWriter(), [{ kind: "deleteUser", name: "x".repeat(70_000) }])).toThrow("65535");
@@ -200,7 +200,7 @@ test("the leader proposes nothing that a follower would reject", () =>
     expect(node.status(0).last_index).toBe(before);
   }));
 
-test("the response to a batch is bounded as a whole, and its writes still run", () =>
+test("the total size of a batch response is limited, and the batch's writes still run", () =>
   withCluster(
     1,
     async (cluster) => {
@@ -219,7 +219,7 @@ test("the response to a batch is bounded as a whole, and its writes still run", 
     { batchResponseBytesMax: 2500 },
   ));
 
-test("repeating a large stored response in one frame does not multiply it without bound", () =>
+test("the response size is bounded when one frame replays a large stored response many times", () =>
   withUsers(async ({ url, service }) => {
     await send(url, "PUT /v1/kv/large", { body: "x".repeat(1 << 20), headers: basic("root") });
     const once = written((writer) => writeOnce(writer, { ...id, commands: readInTxn("large") }));
@@ -240,7 +240,7 @@ test("repeating a large stored response in one frame does not multiply it withou
     expect(bytes >> 20).toBe(63);
   }));
 
-test("a password beyond the length limit is wrong without being normalized", async () => {
+test("a password over the length limit is rejected without being normalized", async () => {
   const cost = { log2N: 4, r: 8, p: 1 };
   const longest = "a".repeat(1024);
   expect(await isPassword(longest, await digestOf(longest, cost))).toBe(true);
@@ -261,7 +261,7 @@ for (const [what, group] of Object.entries({ "without credentials": 0, "for an u
       expect(received.slice(0, received.indexOf("\x8a\x04last"))).toContain("UNAUTHORIZED");
     }));
 
-test("a relayed stream is authenticated for as long as the credentials of its client", () =>
+test("a relayed stream stays authenticated as long as its client's credentials are valid", () =>
   withUsers(async ({ url, service }) => {
     const { access } = service.context;
     const identities = async (authorization: string) => {

@@ -1,4 +1,4 @@
-/** Who may attach keys to a lease, renew it and revoke it, in `default` and in another space. */
+/** Permissions to attach keys to a lease, renew it and revoke it, in `default` and in another space. */
 import { expect, test } from "bun:test";
 import { writeLease, writeOnce, writeTxn } from "../../src/wire/mod.ts";
 import { allow, type Encode, encoded, groups, PolicyCluster, put, rules } from "./policy_cluster.ts";
@@ -28,7 +28,7 @@ for (const [space, group] of Object.entries(groups)) {
     return { cluster, write };
   };
 
-  test(`a user cannot attach a key to a lease with keys of another user in ${space}`, async () => {
+  test(`a user cannot attach a key to a lease that holds another user's keys in ${space}`, async () => {
     const { write } = start();
     expect(await write("ada", grant(lease), put("ada/lock", { lease }))).toBe("ok,ok");
     const capture = put("bob/x", { lease });
@@ -39,7 +39,7 @@ for (const [space, group] of Object.entries(groups)) {
     expect(await write("bob", capture)).toBe("leaseNotFound");
   });
 
-  test(`a user cannot capture a lease while its first key is in flight in ${space}`, async () => {
+  test(`a user cannot attach to a lease while another user's first key is in flight in ${space}`, async () => {
     const { cluster, write } = start();
     await write("ada", grant(lease));
     // The store gives the lease of this put the next number.
@@ -60,7 +60,7 @@ for (const [space, group] of Object.entries(groups)) {
     expect(await write("bob", revoke(lease))).toBe("forbidden");
   });
 
-  test(`a lease that root shares can be renewed and its own key rewritten, but not revoked, in ${space}`, async () => {
+  test(`a user of a shared lease can renew it and rewrite its own key, but not revoke it, in ${space}`, async () => {
     const { write } = start();
     await write(
       "root",
@@ -74,7 +74,7 @@ for (const [space, group] of Object.entries(groups)) {
     expect(await write("bob", once(revoke(lease), revoke(7), put("bob/c")))).toBe("forbidden,ok,ok");
   });
 
-  test(`the entry of a renewal does not grow with the permissions of its user in ${space}`, async () => {
+  test(`the log entry of a renewal does not grow with the user's permissions in ${space}`, async () => {
     const { cluster, write } = start();
     await write("ada", grant(lease), put("ada/a", { lease }));
     const entryBytes = async (user: string): Promise<number> => {

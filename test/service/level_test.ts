@@ -1,4 +1,4 @@
-/** How a cluster agrees to write what older builds cannot read. */
+/** Raising the feature level, which enables log entries that older builds cannot read. */
 import { describe, expect, test } from "bun:test";
 import { connect } from "../../src/connect.ts";
 import { ServerResponse } from "../../src/net/http/response.ts";
@@ -9,8 +9,8 @@ import { errorOf, serve, until, withCluster } from "./service_cluster.ts";
 const post = (url: string, level: number): Promise<Response> =>
   fetch(`${url}/v1/level`, { method: "POST", body: JSON.stringify({ level }) });
 
-describe("the level of a cluster", () => {
-  test("rises on all nodes once every member knows it, whichever node is asked", async () => {
+describe("the cluster feature level", () => {
+  test("is raised on all nodes through a follower once every member supports it", async () => {
     await withCluster(3, async (cluster) => {
       const follower = await cluster.follower();
       expect(follower.node.status(0).level).toEqual({ known: levelKnown, agreed: 0 });
@@ -22,7 +22,7 @@ describe("the level of a cluster", () => {
     });
   });
 
-  test("rises although a member takes more than a second to respond", async () => {
+  test("is raised even if a member takes more than a second to respond", async () => {
     await withCluster(3, async (cluster) => {
       const { url } = await cluster.leader();
       const distant = await cluster.follower();
@@ -39,7 +39,7 @@ describe("the level of a cluster", () => {
     });
   });
 
-  test("stays where a member runs an older build, or does not answer", async () => {
+  test("is not raised while a member runs an older build or does not respond", async () => {
     await withCluster(3, async (cluster) => {
       const leader = await cluster.leader();
       const { id } = await cluster.follower();

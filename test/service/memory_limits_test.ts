@@ -19,7 +19,7 @@ test("without free memory, small reads continue and one large read starts each s
     expect([8e6, 8e6, 1e6].map((bytes) => throttle.admits(bytes))).toEqual([true, false, true]);
 });
 
-test("the large reads of one turn share the free memory", async () => {
+test("large reads in one event loop turn share the free memory", async () => {
   const throttle = new ReadThrottle({ ...systemClock, now: () => 0 }, 50e12);
   expect([1e12, 1e12, 1e12].map((bytes) => throttle.admits(bytes))).toEqual([true, true, false]);
   await new Promise<void>((resolve) => systemClock.defer(resolve));

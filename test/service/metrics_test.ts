@@ -1,4 +1,4 @@
-/** `GET /metrics`: what it says of writes, requests and peers, in both formats, with and without a leader. */
+/** `GET /metrics`: write, request and peer metrics, in both formats, with and without a leader. */
 import { expect, test } from "bun:test";
 import { ByteWriter } from "../../src/lib/byte_writer.ts";
 import { silentLogger } from "../../src/lib/logger.ts";
@@ -30,7 +30,7 @@ function valuesOf(text: string): ReadonlyMap<string, number> {
 
 const ofSpace = (name: string, labels = ""): string => `${name}{space="default"${labels}}`;
 
-test("a leader counts its writes, its peers and the requests of clients, never by a path that they chose", async () => {
+test("a leader reports write, peer and request metrics, never labelled by a client-supplied path", async () => {
   await withCluster(3, async (cluster) => {
     const leader = await cluster.leader();
     const follower = await cluster.follower();
@@ -65,7 +65,7 @@ test("a leader counts its writes, its peers and the requests of clients, never b
   });
 });
 
-test("a node without a majority answers, and says so; its writes count as failed", async () => {
+test("a node without a quorum serves metrics that report no leader and its failed writes", async () => {
   await withCluster(3, async (cluster) => {
     const { id, node } = await cluster.leader();
     const before = node.metrics(0).counted.leaderChanges;
@@ -88,7 +88,7 @@ test("a node without a majority answers, and says so; its writes count as failed
   });
 });
 
-test("requests over /rpc count by kind and outcome, and a client that waits is a watcher", async () => {
+test("/rpc requests are counted by kind and outcome, and an open watch counts as a watcher", async () => {
   await withCluster(1, async (cluster) => {
     await cluster.leader();
     const { url } = cluster.one;
@@ -106,7 +106,7 @@ test("requests over /rpc count by kind and outcome, and a client that waits is a
   });
 });
 
-test("OpenMetrics goes to a client that names it and does not prefer plain text", () => {
+test("OpenMetrics is served if the client accepts it and does not prefer plain text", () => {
   const prometheus =
     "application/openmetrics-text;version=1.0.0,application/openmetrics-text;version=0.0.1;q=0.75,text/plain;version=0.0.4;q=0.5,*/*;q=0.1";
   for (const accept of [prometheus, "application/openmetrics-text", 'Application/OpenMetrics-Text; version="1.0.0"'])
@@ -116,7 +116,7 @@ test("OpenMetrics goes to a client that names it and does not prefer plain text"
   for (const accept of [...plain, ...unknown]) expect([accept, acceptedFormat(accept)]).toEqual([accept, "prometheus"]);
 });
 
-test("OpenMetrics names families without _total, has units and an end, and the same values", async () => {
+test("OpenMetrics output omits _total from family names, adds UNIT and EOF, and has the same values", async () => {
   await withCluster(1, async (cluster) => {
     await cluster.leader();
     const { node } = cluster.one;
@@ -136,7 +136,7 @@ test("OpenMetrics names families without _total, has units and an end, and the s
   });
 });
 
-test("the failures that a cluster tolerates are those of its weaker majority, and a node that has forgotten counts as failed", () => {
+test("failure tolerance uses the weaker majority and counts a node that lost data as failed", () => {
   const peer = (id: number, active: boolean, state: "replicate" | "reverted" = "replicate") => ({
     ...{ id, active, state, match: 0, next: 1, lag: 0, rtt_ms: null },
   });
@@ -151,7 +151,7 @@ test("the failures that a cluster tolerates are those of its weaker majority, an
   expect(toleratedFailures({ ...status, role: "follower", peers: [] })).toBe(null);
 });
 
-test("a disk that hangs hides its own figures and nothing else", async () => {
+test("a hung disk omits only the disk metrics", async () => {
   const figures = { runtime: "bun 1", startedAt: 1, cpuSeconds: 2, residentBytes: 3, virtualBytes: null };
   const machine = {
     process: () => Promise.resolve({ ...figures, openDescriptors: 4, descriptorsMax: null }),

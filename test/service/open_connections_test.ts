@@ -1,4 +1,4 @@
-/** A connection that is already open follows every change of the authentication switch. */
+/** Enabling or disabling authentication also affects connections that are already open. */
 import { expect, test } from "bun:test";
 import { RpcConnection, type RpcOutcome } from "../../src/client/rpc/connection.ts";
 import { assert } from "../../src/lib/assert.ts";
@@ -19,7 +19,7 @@ function rootToken(access: Access): string {
   return `Bearer ${access.tokenOf(root, 60_000)}`;
 }
 
-test("a token ends on an open connection when authentication is disabled and enabled again", () =>
+test("disabling and re-enabling authentication invalidates the token of an open connection", () =>
   withCluster(1, async (cluster) => {
     await enableUsers(cluster);
     const { url, service } = cluster.one;
@@ -66,7 +66,7 @@ test("a client without a certificate loses access when users are disabled in a c
   expect(problems(certified)).toEqual([null, null, null]);
 });
 
-test("a password that gets no verdict is tried once for each request of a connection", () =>
+test("a password check that failed from overload is retried once per request of a connection", () =>
   withCluster(1, async (cluster) => {
     await enableUsers(cluster);
     let now = 0;

@@ -41,7 +41,7 @@ class Ends {
   };
 }
 
-test("a leader writes and reads at once", () => {
+test("a leader serves writes and reads without delay", () => {
   const cluster = new TestCluster({ nodes: 1 });
   const { pipeline } = pipelineOf(cluster, cluster.leader().id);
   const ends = new Ends();
@@ -52,7 +52,7 @@ test("a leader writes and reads at once", () => {
   expect(ends.list).toEqual(["revision 2", "version 1"]);
 });
 
-test("what comes before the first election is held and then runs once, in order", () => {
+test("requests that arrive before the first election are queued, then run once and in order", () => {
   const cluster = new TestCluster({ nodes: 1 });
   const { pipeline } = pipelineOf(cluster, 1);
   const ends = new Ends();
@@ -66,7 +66,7 @@ test("what comes before the first election is held and then runs once, in order"
   expect(cluster.node(1).view(0).revision).toBe(4);
 });
 
-test("a change of leader is enough for another try", () => {
+test("a leader change triggers an immediate retry", () => {
   const cluster = new TestCluster({ nodes: 1 });
   const { pipeline } = pipelineOf(cluster, 1, { retryMs: 1_000_000 });
   const ends = new Ends();
@@ -76,7 +76,7 @@ test("a change of leader is enough for another try", () => {
   expect(ends.list).toEqual(["revision 2"]);
 });
 
-test("a held write ends at its deadline as not applied, and never runs later", () => {
+test("a queued write fails at its deadline as not applied, and never runs later", () => {
   const cluster = new TestCluster({ nodes: 3 });
   cluster.leader();
   cluster.network.block(1, 2);
@@ -98,7 +98,7 @@ test("a held write ends at its deadline as not applied, and never runs later", (
   expect(node.view(0).revision).toBe(1);
 });
 
-test("a proposed write without a majority is unknown at its deadline, and a late answer is not given twice", () => {
+test("a proposed write without a quorum is reported as unknown at its deadline, exactly once", () => {
   const cluster = new TestCluster({ nodes: 3 });
   const leader = cluster.leader();
   const { pipeline } = pipelineOf(cluster, leader.id);
@@ -116,7 +116,7 @@ test("a proposed write without a majority is unknown at its deadline, and a late
   expect(ends.list).toEqual(["OUTCOME_UNKNOWN", "NO_QUORUM"]);
 });
 
-test("a follower that the leader does not answer says so", () => {
+test("a follower's read fails with READ_TIMEOUT if the leader does not respond", () => {
   const cluster = new TestCluster({ nodes: 3 });
   const leader = cluster.leader();
   const id = leader.id === 1 ? 2 : 1;
@@ -128,7 +128,7 @@ test("a follower that the leader does not answer says so", () => {
   expect(ends.list).toEqual(["READ_TIMEOUT"]);
 });
 
-test("held requests and their bytes are bounded, and room comes back", () => {
+test("queued requests are limited in count and bytes, and expired requests free their slots", () => {
   const cluster = new TestCluster({ nodes: 1 });
   const { length } = put(1).body;
   for (const limits of [{ heldRequestsMax: 2 }, { heldBytesMax: 2 * length }]) {
@@ -145,7 +145,7 @@ test("held requests and their bytes are bounded, and room comes back", () => {
   }
 });
 
-test("a node that is not asked first gives back what it cannot do", () => {
+test("a forwarded request fails immediately if the node knows no leader", () => {
   const cluster = new TestCluster({ nodes: 1 });
   const { pipeline } = pipelineOf(cluster, 1);
   const ends = new Ends();
@@ -153,7 +153,7 @@ test("a node that is not asked first gives back what it cannot do", () => {
   expect(ends.list).toEqual(["NO_LEADER"]);
 });
 
-test("stopping ends everything, and takes nothing in", () => {
+test("stopping fails all pending requests and rejects new requests", () => {
   const cluster = new TestCluster({ nodes: 3 });
   const leader = cluster.leader();
   const { pipeline, router } = pipelineOf(cluster, leader.id);
@@ -168,7 +168,7 @@ test("stopping ends everything, and takes nothing in", () => {
   expect(ends.list.length).toBe(3);
 });
 
-test("draining refuses what comes, and is over once all that was there is answered", async () => {
+test("draining rejects new requests and completes once all pending requests finish", async () => {
   const cluster = new TestCluster({ nodes: 3 });
   const { pipeline, router } = pipelineOf(cluster, cluster.leader().id);
   const ends = new Ends();
@@ -186,7 +186,7 @@ test("draining refuses what comes, and is over once all that was there is answer
   expect(ends.list.length).toBe(2);
 });
 
-test("M11 a removed node answers nothing and holds nothing, and names the remaining nodes", () => {
+test("M11 a removed node rejects all requests immediately and lists the remaining nodes", () => {
   for (const leaves of ["leader", "follower"] as const) {
     const cluster = new TestCluster({ nodes: 3 });
     const leader = cluster.leader();
@@ -210,7 +210,7 @@ test("M11 a removed node answers nothing and holds nothing, and names the remain
   }
 });
 
-test("M11 requests that wait at a node while it is removed are refused as well", () => {
+test("M11 requests queued on a node are rejected when the node is removed", () => {
   const cluster = new TestCluster({ nodes: 3 });
   const leader = cluster.leader();
   const { id } = cluster.follower();

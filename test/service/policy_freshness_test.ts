@@ -28,14 +28,14 @@ test("the leader of a space accepts no write after a revocation was acknowledged
   expect(await cluster.endOf(late)).toBe("FORBIDDEN");
 });
 
-test("a change that only grants is acknowledged without a delay", async () => {
+test("a policy change that only grants permissions is acknowledged without delay", async () => {
   const cluster = new PolicyCluster();
   const grant = cluster.writeAs("root", 0, rules(...allow("ada", "more/")));
   cluster.settle();
   expect(grant.end).toBe("ok");
 });
 
-test("requests to a space share one confirmation of the policy", async () => {
+test("concurrent requests to a space share one policy freshness check", async () => {
   const cluster = new PolicyCluster();
   const before = cluster.node(2).status(0).load.reads;
   const writes = Array.from({ length: 50 }, (_, at) => cluster.writeAs("ada", team, put(`ada/${at}`)));
@@ -59,7 +59,7 @@ test("a stale read of a space waits for the policy that authorized the newest wr
   expect([await cluster.endOf(revoked), await cluster.endOf(root)]).toEqual(["FORBIDDEN", "ada/a"]);
 });
 
-test("a space that arrives as a snapshot is served only after the policy is confirmed", async () => {
+test("a space installed from a snapshot is served only after a policy freshness check", async () => {
   const cluster = new PolicyCluster();
   const [unblockPolicy, unblockSpace] = [block(cluster, 3, 0), block(cluster, 3, team)];
   await cluster.endOf(cluster.writeAs("root", 0, revoke));
@@ -74,7 +74,7 @@ test("a space that arrives as a snapshot is served only after the policy is conf
   expect(await cluster.endOf(read)).toBe("FORBIDDEN");
 });
 
-test("a space keeps serving while default has no leader", async () => {
+test("a space keeps serving while the default space has no leader", async () => {
   const cluster = new PolicyCluster();
   await cluster.endOf(cluster.writeAs("ada", team, put("ada/a")));
   for (const id of [1, 2, 3]) block(cluster, id, 0);
@@ -96,7 +96,7 @@ test("a restarted node serves stale reads without a quorum once it has replayed 
   expect([0, team].map((group) => cluster.readAs("ada", 3, group, "ada/a").end)).toEqual(["ada/a", "ada/a"]);
 });
 
-test("a new member is current only when it has applied what the leader had committed", async () => {
+test("a new member is caught up only after it applies the leader's committed entries", async () => {
   const cluster = new PolicyCluster({ appendBytesMax: 1, applyBytesMax: 1 });
   for (let at = 0; at < 20; at++) await cluster.endOf(cluster.writeAs("ada", 0, put(`ada/${at}`)));
   cluster.join(4);
@@ -111,7 +111,7 @@ test("a new member is current only when it has applied what the leader had commi
   expect(seen.get("current")).toBe(21);
 });
 
-test("a founding member that starts late is current only when it has applied what the leader had committed", () => {
+test("a founding member that starts late is caught up only after it applies the committed entries", () => {
   const cluster = new TestCluster({ nodes: 3, limits: { appendBytesMax: 1, applyBytesMax: 1 } });
   cluster.crash(3);
   for (let at = 0; at < 20; at++) {

@@ -1,4 +1,4 @@
-/** The client's end of /rpc before servers that hang, close, lie or are not there: what has left and what has not. */
+/** The /rpc client against servers that hang, disconnect, send garbage or are down: which requests count as sent. */
 import { expect, test } from "bun:test";
 import { createServer } from "node:net";
 import { RpcConnection } from "../../src/client/rpc/connection.ts";
@@ -51,7 +51,7 @@ function ask(connection: RpcConnection, asked = request()): Promise<RpcOutcome> 
   });
 }
 
-test("requests share a connection and are answered in any order", () => {
+test("requests share a connection, and responses may arrive in any order", () => {
   const waiting: (() => void)[] = [];
   const backwards: Behaviour = (socket, asked) => {
     waiting.push(() => {
@@ -73,7 +73,7 @@ test("requests share a connection and are answered in any order", () => {
   });
 });
 
-test("a refusal carries the error of the node", () =>
+test("a rejection carries the node's error", () =>
   withServer(
     (socket, asked) => {
       answerWith(socket, asked, "notApplied", new ProaError("OVERLOADED", "Cannot write: too much"));
@@ -89,7 +89,7 @@ test("a refusal carries the error of the node", () =>
     },
   ));
 
-test("where the connection is refused nothing was sent", async () => {
+test("a request is reported as not sent if the connection is refused", async () => {
   const server = await StubServer.start(() => undefined);
   const { endpoint } = server;
   await server.server.stop();
@@ -100,7 +100,7 @@ test("where the connection is refused nothing was sent", async () => {
   });
 });
 
-test("a connection that does not open in time sent nothing", async () => {
+test("a request is reported as not sent if connecting times out", async () => {
   const silent = createServer((socket) => socket.on("error", () => undefined).resume()); // never answers the handshake
   await new Promise<void>((resolve) => {
     silent.listen(0, "127.0.0.1", resolve);
@@ -118,7 +118,7 @@ test("a connection that does not open in time sent nothing", async () => {
   await new Promise((resolve) => silent.close(resolve));
 });
 
-test("what was sent and not answered is lost, and the next request connects again", () =>
+test("in-flight requests are lost when the connection closes, and the next request reconnects", () =>
   withServer(
     (socket, asked) => {
       if (asked.body[0] === 0) socket.close(1011, "broken");
@@ -135,7 +135,7 @@ test("what was sent and not answered is lost, and the next request connects agai
     },
   ));
 
-test("a node that stays silent past the time it was given is left", () =>
+test("the connection is closed if the node sends nothing before a request times out", () =>
   withServer(
     (socket, asked) => {
       if (asked.body[0] !== 1) answerOk(socket, asked);
@@ -152,7 +152,7 @@ test("a node that stays silent past the time it was given is left", () =>
     },
   ));
 
-test("one late answer does not end a connection that lives", () => {
+test("one late response does not close an otherwise responsive connection", () => {
   const late: (() => void)[] = [];
   const holdsBackOnes: Behaviour = (socket, asked) => {
     if (asked.body[0] === 1) {
@@ -172,7 +172,7 @@ test("one late answer does not end a connection that lives", () => {
   });
 });
 
-test("a connection to a server of another protocol is closed", () =>
+test("the connection is closed if the server uses another protocol", () =>
   withServer(
     (socket) => {
       socket.send(Uint8Array.of(9, 9, 9));
@@ -182,7 +182,7 @@ test("a connection to a server of another protocol is closed", () =>
     },
   ));
 
-test("closing ends what is in flight, once", () =>
+test("closing the connection fails each in-flight request exactly once", () =>
   withServer(
     () => undefined,
     async (server, connection) => {
@@ -194,7 +194,7 @@ test("closing ends what is in flight, once", () =>
     },
   ));
 
-test("the body may be reused as soon as the request was made", () =>
+test("the caller may reuse the body buffer as soon as request returns", () =>
   withServer(answerOk, async (_server, connection) => {
     const body = Uint8Array.of(1, 2, 3);
     const first = ask(connection, request(5000, body)); // waits for the connection

@@ -18,7 +18,7 @@ async function leaderFirst(cluster: ServiceCluster): Promise<readonly number[]> 
 
 for (const size of [2, 4]) {
   test(
-    `spaces keep their quorum when the leader of ${size} nodes is removed and no voter is spare`,
+    `spaces keep their quorum when the leader of ${size} nodes is removed with no spare voter`,
     () =>
       withCluster(size, async (cluster) => {
         const [leader = 0, follower = 0, down] = await leaderFirst(cluster);
@@ -36,7 +36,7 @@ for (const size of [2, 4]) {
 }
 
 test(
-  "a node stays while it has the only copy of a space that the leader does not host",
+  "a node with the only replica of a space cannot be removed, even if the leader does not host it",
   () =>
     withCluster(4, async (cluster) => {
       const [leader = 0, from = 0, absent = 0, to = 0] = await leaderFirst(cluster);

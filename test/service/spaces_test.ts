@@ -1,4 +1,4 @@
-/** Spaces as clients use them: at any node, whether it has the space or not. */
+/** Client access to spaces through any node, whether or not the node hosts the space. */
 import { expect, test } from "bun:test";
 import { Client } from "../../src/client/client.ts";
 import { RpcConnection, type RpcOutcome } from "../../src/client/rpc/connection.ts";
@@ -38,7 +38,7 @@ async function create(
   return id;
 }
 
-test("each space has keys and revisions of its own, at every node and by every way in", async () => {
+test("each space has its own keys and revisions, on every node and over both HTTP and RPC", async () => {
   await withCluster(3, async (cluster) => {
     await cluster.leader();
     await create(cluster, { name: "a" });
@@ -70,7 +70,7 @@ test("each space has keys and revisions of its own, at every node and by every w
   });
 }, 30_000);
 
-test("a node that a space names as a voter stays, which a plan says, too", async () => {
+test("removing a node that is an explicit voter of a space is rejected, also in a plan", async () => {
   await withCluster(3, async (cluster) => {
     await cluster.leader();
     await create(cluster, { name: "alone", voters: [2] });
@@ -81,7 +81,7 @@ test("a node that a space names as a voter stays, which a plan says, too", async
   });
 });
 
-test("changes are watched where the space is, and told where it is not", async () => {
+test("a space's watches and events are relayed through a node that does not host it", async () => {
   await withCluster(3, async (cluster) => {
     await cluster.leader();
     await create(cluster, { name: "alone", voters: [2] });
@@ -102,7 +102,7 @@ test("changes are watched where the space is, and told where it is not", async (
   });
 }, 30_000);
 
-test("any node says what each has to do with a space", async () => {
+test("any node reports the role and status of every node in a space", async () => {
   await withCluster(3, async (cluster) => {
     await cluster.leader();
     const id = await create(cluster, { name: "some", voters: [2, 3] });
@@ -134,7 +134,7 @@ test("any node says what each has to do with a space", async () => {
   });
 }, 30_000);
 
-test("a node that joins the cluster gets its spaces", async () => {
+test("a node that joins the cluster receives replicas of the spaces", async () => {
   await withCluster(3, async (cluster) => {
     await cluster.leader();
     const id = await create(cluster, { name: "a" });
@@ -164,7 +164,7 @@ test("a node that joins the cluster gets its spaces", async () => {
   });
 }, 30_000);
 
-test("a full space refuses puts, reads on, and takes deletes", async () => {
+test("a space at its quota rejects puts but still serves reads and deletes", async () => {
   await withCluster(1, async (cluster) => {
     await cluster.leader();
     await create(cluster, { name: "small", quota_bytes: 1000 });
@@ -192,7 +192,7 @@ test("a full space refuses puts, reads on, and takes deletes", async () => {
   });
 }, 30_000);
 
-test("what users may do is said for each space", async () => {
+test("permissions are granted per space", async () => {
   await withCluster(1, async (cluster) => {
     await enableUsers(cluster);
     const { url } = await cluster.leader();
@@ -251,7 +251,7 @@ test("what users may do is said for each space", async () => {
   });
 }, 30_000);
 
-test("a space that was removed is gone, for those who are connected too", async () => {
+test("a removed space fails with NO_SPACE, also on open connections and streams", async () => {
   await withCluster(3, async (cluster) => {
     await cluster.leader();
     await create(cluster, { name: "a" });

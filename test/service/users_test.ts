@@ -1,4 +1,4 @@
-/** Users, roles and rights at real service ports. */
+/** Users, roles and permissions on real service ports. */
 import { describe, expect, test } from "bun:test";
 import type { AuditLog } from "../../src/auth/audit_log.ts";
 import { withCluster } from "./service_cluster.ts";
@@ -7,7 +7,7 @@ import { basic, enableUsers, errorIn, passwords, send } from "./users.ts";
 const key = (name: string): string => `/v1/kv?key=${encodeURIComponent(name)}`;
 
 describe("a cluster with users", () => {
-  test("answers each by its roles, on any node, and names the right that is missing", async () => {
+  test("authorizes requests by role on any node, and names the missing permission", async () => {
     await withCluster(3, async (cluster) => {
       await enableUsers(cluster);
       const nodes = [await cluster.leader(), await cluster.follower()];
@@ -33,7 +33,7 @@ describe("a cluster with users", () => {
     });
   });
 
-  test("suggests a grant to a role of the user, or a new role if the user has none", () =>
+  test("suggests granting a missing permission to the user's role, or to a new role if there is none", () =>
     withCluster(1, async (cluster) => {
       await enableUsers(cluster);
       const { url } = await cluster.leader();
@@ -51,7 +51,7 @@ describe("a cluster with users", () => {
       });
     }));
 
-  test("tells root alone about its machines", async () => {
+  test("shows machine details only to root", async () => {
     await withCluster(1, async (cluster) => {
       await enableUsers(cluster);
       const { url } = await cluster.leader();
@@ -66,7 +66,7 @@ describe("a cluster with users", () => {
     });
   });
 
-  test("gives tokens that every node believes, until the password changes", async () => {
+  test("issues tokens that every node accepts until the password changes", async () => {
     await withCluster(3, async (cluster) => {
       await enableUsers(cluster);
       const { url } = await cluster.follower();
@@ -89,7 +89,7 @@ describe("a cluster with users", () => {
     });
   });
 
-  test("keeps one user with the role root", async () => {
+  test("always keeps at least one user with the root role", async () => {
     await withCluster(1, async (cluster) => {
       const { url } = await cluster.leader();
       const early = await send(url, "POST /v1/auth", { body: { enabled: true } });
@@ -115,7 +115,7 @@ describe("a cluster with users", () => {
   });
 });
 
-test("the audit log says who changed and who was refused what, and never a value or a secret", async () => {
+test("the audit log records changes and denials with their user, but no values or secrets", async () => {
   const lines: Readonly<Record<string, unknown>>[] = [];
   const audit = {
     writes: true,

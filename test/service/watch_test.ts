@@ -32,7 +32,7 @@ function lineOf({ revision, events }: WatchedRevision): string {
   return `${revision}: ${shown.join(" ")}`;
 }
 
-test("a watch shows each revision once, with what was asked for", () =>
+test("a watch delivers each revision once, filtered by its selection and options", () =>
   withCluster(1, (cluster) =>
     withClient(cluster, async (client) => {
       const later = client.watch({ prefix: "a" }); // from what follows, although nobody has asked for a change yet
@@ -59,7 +59,7 @@ test("a watch shows each revision once, with what was asked for", () =>
     }),
   ));
 
-test("a revision that comes in portions is shown as a whole", () =>
+test("a revision that is transferred in several parts is delivered as one", () =>
   withCluster(1, (cluster) =>
     withClient(cluster, async (client) => {
       const value = "v".repeat(400 * 1024);
@@ -73,7 +73,7 @@ test("a revision that comes in portions is shown as a whole", () =>
     }),
   ));
 
-test("a watch can begin with what is there, and misses and repeats nothing of what changes meanwhile", () =>
+test("a watch can start with the current keys and then delivers concurrent changes exactly once", () =>
   withCluster(3, (cluster) =>
     withClient(cluster, async (client) => {
       const value = "v".repeat(1_000_000);
@@ -104,7 +104,7 @@ test("a watch can begin with what is there, and misses and repeats nothing of wh
     }),
   ));
 
-test("a watch ends with its signal, with its client, and where changes were compacted", () =>
+test("a watch ends when it is aborted, its client closes or its revision is compacted", () =>
   withCluster(1, (cluster) =>
     withClient(cluster, async (client) => {
       const endOf = async (watch: AsyncGenerator<WatchedRevision>): Promise<unknown> => {
@@ -142,7 +142,7 @@ test("a watch ends with its signal, with its client, and where changes were comp
     }),
   ));
 
-test("a store that never reached a watcher's revision is refused, and a node that only lags is not", () =>
+test("a watch from a future revision is rejected, but a lagging node waits to catch up", () =>
   withCluster(3, (cluster) =>
     withClient(cluster, async (client) => {
       for (const value of ["1", "2", "3"]) await client.put("a", value);
@@ -181,7 +181,7 @@ test("a store that never reached a watcher's revision is refused, and a node tha
   ));
 
 test(
-  "changes of leaders and broken connections lose nothing and repeat nothing",
+  "a watch neither loses nor repeats events across leader changes",
   () =>
     withCluster(3, (cluster) =>
       withClient(cluster, async (client) => {
@@ -258,7 +258,7 @@ async function read(
   return events;
 }
 
-test("over HTTP a watch is a stream of events, from any node, and continues after the last one", () =>
+test("an HTTP watch streams server-sent events from any node and resumes after Last-Event-ID", () =>
   withCluster(3, (cluster) =>
     withClient(cluster, async (client) => {
       const { url } = await cluster.follower();
@@ -324,7 +324,7 @@ test("over HTTP a watch is a stream of events, from any node, and continues afte
     }),
   ));
 
-test("over HTTP a watch can begin with the present keys, and continues after them when it reconnects", () =>
+test("an HTTP watch can start with the current keys and resumes after them on reconnect", () =>
   withCluster(1, (cluster) =>
     withClient(cluster, async (client) => {
       const value = "v".repeat(1_000_000);
@@ -352,7 +352,7 @@ test("over HTTP a watch can begin with the present keys, and continues after the
     }),
   ));
 
-test("too many watchers are refused, and a stopping node ends its watches with an error", () =>
+test("watchers beyond the limit are rejected, and a stopping node ends its watches with an error", () =>
   withCluster(
     1,
     async (cluster) => {

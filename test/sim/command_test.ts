@@ -28,15 +28,15 @@ function childrenOf(pid: number): readonly string[] {
   return existsSync(list) ? (readFileSync(list, "utf8").match(/\d+/g) ?? []) : ["", ""];
 }
 
-describe("runs that hold", () => {
-  test("a summary, and nothing else", async () => {
+describe("a passing simulation", () => {
+  test("prints only a summary", async () => {
     const { status, stdout, stderr } = await proa(["sim", "--seeds", "1..2", "--nodes", "3", "--duration", "300ms"]);
     expect([status, stderr.replace(/^1 of 2 seeds, 0 failed\n/, "")]).toEqual([0, ""]); // it is told where it takes long
     expect(stdout).toMatch(/^2 seeds, 0 failed: 0\.\d+ virtual hours, \d+ events, \d+\.\d s\n$/);
   });
 
   for (const jobs of [1, 2]) {
-    test(`an interrupt ends it with what it has run, and 130 (--jobs ${jobs})`, async () => {
+    test(`prints a partial summary and exits with 130 on SIGINT (--jobs ${jobs})`, async () => {
       const [program, ...before] = proaCommand;
       const child = spawn(program, [...before, "sim", "--seeds", "1..1000000", "--jobs", String(jobs)], {
         env: cleanEnvironment,
@@ -55,7 +55,7 @@ describe("runs that hold", () => {
     }, 60_000);
   }
 
-  test("--trace tells the story of the run of --seed", async () => {
+  test("prints the events of the run with --seed and --trace", async () => {
     const args = ["sim", "--seed", "9", "--nodes", "1", "--clients", "1", "--faults", "none", "--duration", "50ms"];
     const { status, stdout } = await proa([...args, "--trace"]);
     expect(status).toBe(0);
@@ -65,8 +65,8 @@ describe("runs that hold", () => {
   });
 });
 
-describe("a run that fails", () => {
-  test("its rule, the end of its trace, a smaller run, and commands that repeat them", async () => {
+describe("a failing simulation", () => {
+  test("prints the violated invariant, the end of the trace, a shrunk run and replay commands", async () => {
     const { status, stdout, stderr } = await simulateBug(["--seeds", "1..3", "--shrink"]);
     expect(status).toBe(7);
     expect(stderr).toMatch(/^seed 1 failed: \d+@\d+ is committed and on \d of \d disks \(I7\)$/m);
@@ -80,7 +80,7 @@ describe("a run that fails", () => {
     expect(repeated.stdout).toMatch(/\(I7\)/);
   });
 
-  test("in JSON, from several processes, in the order of the seeds", async () => {
+  test("reports failures from several processes as JSON in seed order", async () => {
     const { status, stdout, stderr } = await simulateBug(["--seeds", "1..202", "--jobs", "2", "--first", "--json"]);
     expect(status).toBe(7);
     const { failures, seeds } = jsonObject(stdout);
@@ -93,13 +93,13 @@ describe("a run that fails", () => {
   });
 });
 
-describe("usage", () => {
+describe("usage errors", () => {
   const wrong: Readonly<Record<string, readonly [readonly string[], string]>> = {
-    "a fault that does not exist": [["--faults", "loss,rain"], 'Cannot simulate "rain": there is no such fault'],
-    "a seed and seeds": [["--seed", "1", "--seeds", "1..2"], "--seed and --seeds are mutually exclusive"],
-    "a falling range": [["--seeds", "5..1"], "expected an ascending range, such as 1..1000"],
-    "a trace of many processes": [["--jobs", "2", "--trace"], "--trace needs --seed or a single job"],
-    "a trace in JSON": [["--seed", "1", "--trace", "-o", "json"], "--trace does not support JSON"],
+    "rejects an unknown fault": [["--faults", "loss,rain"], 'Cannot simulate "rain": there is no such fault'],
+    "rejects --seed with --seeds": [["--seed", "1", "--seeds", "1..2"], "--seed and --seeds are mutually exclusive"],
+    "rejects a descending seed range": [["--seeds", "5..1"], "expected an ascending range, such as 1..1000"],
+    "rejects --trace with several jobs": [["--jobs", "2", "--trace"], "--trace needs --seed or a single job"],
+    "rejects --trace with JSON output": [["--seed", "1", "--trace", "-o", "json"], "--trace does not support JSON"],
   };
   for (const [name, [args, message]] of Object.entries(wrong)) {
     test(name, async () => {

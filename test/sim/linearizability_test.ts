@@ -1,4 +1,4 @@
-/** The check of linearizability against histories whose verdict is known, and against trying every order. */
+/** The linearizability checker, tested against histories with known verdicts and against a brute-force search. */
 import { describe, expect, test } from "bun:test";
 import { type Random, seededRandom } from "../../src/lib/random.ts";
 import { checkLinearizability, type Operation, type Verdict } from "../../src/sim/checks/linearizability.ts";
@@ -33,29 +33,35 @@ function verdict(calls: readonly Call[], stepsMax = 10_000): Verdict {
 }
 
 const good: Readonly<Record<string, readonly Call[]>> = {
-  "nothing happens": [],
-  "one after the other": [put(1, 2, 7), read(3, 4, 7), put(5, 6, 8), read(7, 8, 8)],
-  "a read beside a write sees the old value": [put(1, 2, 7), put(3, 6, 8), read(4, 5, 7)],
-  "a read beside a write sees the new value": [put(1, 2, 7), put(3, 6, 8), read(4, 5, 8)],
-  "writes side by side come in either order": [put(1, 4, 7), put(2, 3, 8), read(5, 6, 7)],
-  "readers side by side see a write in turn": [put(1, 8, 7), read(2, 4, 7), read(3, 5, 0), read(6, 7, 7)],
-  "an unknown write is seen": [put(1, 2, 7), unknown(3, 8), read(4, 5, 8), read(6, 7, 8)],
-  "an unknown write is never seen": [put(1, 2, 7), unknown(3, 8), read(4, 5, 7), read(6, 7, 7)],
-  "an unknown write takes effect late": [unknown(1, 8), put(2, 3, 7), read(4, 5, 7), read(6, 7, 8)],
-  "an unknown write is overwritten unseen": [put(1, 2, 7), unknown(3, 8), read(4, 5, 7), put(6, 7, 9), read(8, 9, 9)],
-  "an unknown write explains a failed condition": [
+  "an empty history": [],
+  "sequential writes and reads": [put(1, 2, 7), read(3, 4, 7), put(5, 6, 8), read(7, 8, 8)],
+  "a read concurrent with a write sees the old value": [put(1, 2, 7), put(3, 6, 8), read(4, 5, 7)],
+  "a read concurrent with a write sees the new value": [put(1, 2, 7), put(3, 6, 8), read(4, 5, 8)],
+  "concurrent writes take effect in either order": [put(1, 4, 7), put(2, 3, 8), read(5, 6, 7)],
+  "concurrent reads see the old and the new value": [put(1, 8, 7), read(2, 4, 7), read(3, 5, 0), read(6, 7, 7)],
+  "an indeterminate write is observed": [put(1, 2, 7), unknown(3, 8), read(4, 5, 8), read(6, 7, 8)],
+  "an indeterminate write is never observed": [put(1, 2, 7), unknown(3, 8), read(4, 5, 7), read(6, 7, 7)],
+  "an indeterminate write takes effect late": [unknown(1, 8), put(2, 3, 7), read(4, 5, 7), read(6, 7, 8)],
+  "an indeterminate write is overwritten unobserved": [
+    put(1, 2, 7),
+    unknown(3, 8),
+    read(4, 5, 7),
+    put(6, 7, 9),
+    read(8, 9, 9),
+  ],
+  "an indeterminate write explains a failed condition": [
     put(1, 2, 7),
     unknown(3, 8),
     write(4, 5, { next: 9, ifValue: 7, outcome: "failed" }),
   ],
-  "an unknown write explains that a key existed": [unknown(1, 8), write(2, 3, { existed: true }), read(4, 5, 0)],
-  "one of two conditions holds": [
+  "an indeterminate write explains why a key existed": [unknown(1, 8), write(2, 3, { existed: true }), read(4, 5, 0)],
+  "one of two concurrent conditional writes succeeds": [
     put(1, 2, 7),
     write(3, 6, { next: 8, ifValue: 7 }),
     write(4, 5, { next: 9, ifValue: 7, outcome: "failed", seen: 8 }),
     read(7, 8, 8),
   ],
-  "a key is made, deleted and made again": [
+  "a key is created, deleted and recreated": [
     write(1, 2, { next: 7, ifValue: 0 }),
     write(3, 4, { existed: true }),
     write(5, 6, { existed: false }),
@@ -67,43 +73,67 @@ const good: Readonly<Record<string, readonly Call[]>> = {
 const bad: Readonly<Record<string, readonly Call[]>> = {
   "a stale read": [put(1, 2, 7), put(3, 4, 8), read(5, 6, 7)],
   "a read from the future": [read(1, 2, 7), put(3, 4, 7)],
-  "a dirty read: nobody wrote that": [put(1, 2, 7), read(3, 4, 8)],
+  "a read of a value that was never written": [put(1, 2, 7), read(3, 4, 8)],
   "a lost update": [put(1, 2, 7), write(3, 6, { next: 8, ifValue: 7 }), write(4, 5, { next: 9, ifValue: 7 })],
-  "a write that vanishes": [put(1, 2, 7), read(3, 4, 7), read(5, 6, 0)],
-  "new, then old": [put(1, 2, 7), put(3, 10, 8), read(4, 5, 8), read(6, 7, 7)],
-  "two readers disagree on an order": [put(1, 10, 7), put(2, 11, 8), read(3, 4, 7), read(5, 6, 8), read(7, 8, 7)],
-  "writes against real time": [put(1, 2, 7), put(3, 4, 8), read(5, 6, 8), read(7, 8, 7)],
-  "an unknown write is seen and vanishes": [put(1, 2, 7), unknown(3, 8), read(4, 5, 8), read(6, 7, 7)],
-  "an unknown write is seen before it was asked for": [read(1, 2, 8), unknown(3, 8)],
-  "an unknown write takes effect twice": [unknown(1, 8), read(2, 3, 8), put(4, 5, 7), read(6, 7, 7), read(8, 9, 8)],
-  "an unknown write whose condition never held": [put(1, 2, 7), unknown(3, 8, 6), read(4, 5, 8)],
-  "a condition fails although it held": [put(1, 2, 7), write(3, 4, { next: 8, ifValue: 7, outcome: "failed" })],
-  "a condition holds although it cannot": [put(1, 2, 7), write(3, 4, { next: 8, ifValue: 0 })],
-  "a failed condition saw what was not there": [
+  "a lost write": [put(1, 2, 7), read(3, 4, 7), read(5, 6, 0)],
+  "a read of the old value follows a read of the new value": [
+    put(1, 2, 7),
+    put(3, 10, 8),
+    read(4, 5, 8),
+    read(6, 7, 7),
+  ],
+  "reads disagree on the order of two writes": [
+    put(1, 10, 7),
+    put(2, 11, 8),
+    read(3, 4, 7),
+    read(5, 6, 8),
+    read(7, 8, 7),
+  ],
+  "writes take effect out of real-time order": [put(1, 2, 7), put(3, 4, 8), read(5, 6, 8), read(7, 8, 7)],
+  "an indeterminate write is observed and then lost": [put(1, 2, 7), unknown(3, 8), read(4, 5, 8), read(6, 7, 7)],
+  "an indeterminate write is observed before its invocation": [read(1, 2, 8), unknown(3, 8)],
+  "an indeterminate write takes effect twice": [
+    unknown(1, 8),
+    read(2, 3, 8),
+    put(4, 5, 7),
+    read(6, 7, 7),
+    read(8, 9, 8),
+  ],
+  "an indeterminate write takes effect although its condition never held": [
+    put(1, 2, 7),
+    unknown(3, 8, 6),
+    read(4, 5, 8),
+  ],
+  "a conditional write fails although its condition held": [
+    put(1, 2, 7),
+    write(3, 4, { next: 8, ifValue: 7, outcome: "failed" }),
+  ],
+  "a conditional write succeeds although its condition was false": [put(1, 2, 7), write(3, 4, { next: 8, ifValue: 0 })],
+  "a failed conditional write reports a value that was never written": [
     put(1, 2, 7),
     write(3, 4, { next: 9, ifValue: 6, outcome: "failed", seen: 8 }),
   ],
-  "a failed write is seen": [put(1, 2, 7), write(3, 4, { next: 9, ifValue: 6, outcome: "failed" }), read(5, 6, 9)],
-  "a delete finds nothing where something is": [put(1, 2, 7), write(3, 4, { existed: false })],
-  "a deleted key comes back": [put(1, 2, 7), write(3, 4, { existed: true }), read(5, 6, 7)],
+  "a failed write is observed": [put(1, 2, 7), write(3, 4, { next: 9, ifValue: 6, outcome: "failed" }), read(5, 6, 9)],
+  "a delete reports an existing key as missing": [put(1, 2, 7), write(3, 4, { existed: false })],
+  "a deleted key reappears": [put(1, 2, 7), write(3, 4, { existed: true }), read(5, 6, 7)],
 };
 
-describe("linearizable", () => {
+describe("linearizable histories", () => {
   for (const [name, calls] of Object.entries(good)) test(name, () => expect(verdict(calls)).toBe("linearizable"));
 });
 
-describe("not linearizable", () => {
+describe("non-linearizable histories", () => {
   for (const [name, calls] of Object.entries(bad)) test(name, () => expect(verdict(calls)).toBe("violation"));
 });
 
-test("a search that takes too long is given up", () => {
+test("a search that exceeds the step limit returns undecided", () => {
   const calls = Array.from({ length: 12 }, (_, position) => put(1 + position, 100 + position, 1 + position));
   const impossible = [...calls, read(200, 201, 99)];
   expect(verdict(impossible, 50)).toBe("undecided");
   expect(verdict(impossible, 1_000_000)).toBe("violation");
 });
 
-test("a long history with few calls side by side takes few steps", () => {
+test("a long history with little concurrency is checked in few steps", () => {
   const calls: Call[] = [];
   for (let round = 0; round < 300; round++) {
     const start = 10 * round;
@@ -116,7 +146,7 @@ test("a long history with few calls side by side takes few steps", () => {
   expect(verdict(calls, 5000)).toBe("linearizable");
 });
 
-test("the verdict is that of trying every order", () => {
+test("the verdict matches a brute-force search over all orderings", () => {
   const random = seededRandom(1);
   const counts = { linearizable: 0, violation: 0 };
   for (let round = 0; round < 3000; round++) {

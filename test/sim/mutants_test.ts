@@ -1,4 +1,4 @@
-/** The deliberate bugs of scripts/mutants must keep step with the sources: a text that has changed would plant nothing. */
+/** The mutants in scripts/mutants must match the sources: an outdated search text would inject no bug. */
 import { expect, test } from "bun:test";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -7,7 +7,7 @@ import { occurrences } from "../../scripts/mutants/mutant.ts";
 
 const root = join(import.meta.dirname, "..", "..");
 
-test("every text that a mutant replaces stands in its file exactly once", () => {
+test("every mutant's search text occurs exactly once in its file", () => {
   const stale = mutants.flatMap(({ name, edits }) =>
     edits.flatMap((edit) => {
       const places = occurrences(edit, readFileSync(join(root, edit.file), "utf8"));
@@ -17,7 +17,7 @@ test("every text that a mutant replaces stands in its file exactly once", () => 
   expect(stale).toEqual([]);
 });
 
-test("every mutant has a name of its own and changes something", () => {
+test("every mutant has a unique name and changes the source", () => {
   const names = mutants.map(({ name }) => name);
   expect(new Set(names).size).toBe(names.length);
   const idle = mutants.filter(({ edits }) => edits.length === 0 || edits.some(({ find, replace }) => find === replace));

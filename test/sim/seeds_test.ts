@@ -6,7 +6,7 @@ import { tracesHere, tracesOf } from "./seed_traces.ts";
 import { surviveSeeds } from "./survive_seeds.ts";
 
 // More seeds, and the same ones on two runtimes, are in test/long.
-test("4 seeds", () => surviveSeeds(1, 4), 300_000);
+test("the simulation passes the first 4 seeds", () => surviveSeeds(1, 4), 300_000);
 
 test("seed 800127: a retransmitted pre-vote does not count against the healed cluster", () => {
   expect(runSeed(800127).failure).toBe(null);
@@ -20,7 +20,7 @@ test("seed 29919: a node whose addition to a space was lost and then cancelled d
   expect(runSeed(29919).failure).toBe(null);
 });
 
-test("seed 40900: a lease counts from the slice of an entry that renews it", () => {
+test("seed 40900: a lease's TTL starts when the slice of the entry that renews it is applied", () => {
   expect(runSeed(40900).failure).toBe(null);
 });
 
@@ -39,7 +39,7 @@ test("simulated nodes with spaces exchange node heartbeats, without which a quie
   expect(pulses).toBeGreaterThan(0);
 }, 60_000);
 
-test("every fault alone, with three nodes", () => {
+test("a three-node cluster survives each fault on its own", () => {
   for (const fault of faultNames) {
     const { failure, requests, plan } = runSeed(7, { faults: [fault], nodes: 3, clients: 3, faultsMs: 1000 });
     expect(failure).toBe(null);
@@ -48,7 +48,7 @@ test("every fault alone, with three nodes", () => {
   }
 });
 
-test("without faults no request is lost and no leader deposed", () => {
+test("without faults, no request is lost and no leader is deposed", () => {
   const { failure, requests, elections, falls } = runSeed(10, { faults: [], nodes: 5 });
   expect({ failure, elections, falls, unknown: requests.unknown }).toEqual({
     failure: null,
@@ -58,7 +58,7 @@ test("without faults no request is lost and no leader deposed", () => {
   });
 }, 60_000);
 
-test("a seed gives the same run again, with a trace or without", () => {
+test("a seed reproduces the same run with or without tracing", () => {
   const lines: string[] = [];
   const again: string[] = [];
   for (let seed = 50; seed < 52; seed++) {
@@ -73,7 +73,7 @@ test("a seed gives the same run again, with a trace or without", () => {
   expect(runSeed(61).traceHash === runSeed(60).traceHash).toBe(false);
 }, 60_000);
 
-test("a seed gives the same run in another process", async () => {
+test("a seed reproduces the same run in another process", async () => {
   const wanted = [71, 72];
   expect(await tracesOf(runFile, wanted)).toBe(tracesHere(wanted));
 }, 60_000);

@@ -34,8 +34,8 @@ function written(directory: string, noted: EntryId): void {
   storage.close();
 }
 
-describe("notes of what is committed", () => {
-  test("the newest counts, in the rows or in the file", () =>
+describe("commit notes", () => {
+  test("startup uses the newest commit note, from the entry rows or the note file", () =>
     inTempDirectory((root) => {
       for (const [index, newest] of [
         [10, 10],
@@ -48,7 +48,7 @@ describe("notes of what is committed", () => {
       }
     }));
 
-  test("one of an entry that the log does not hold counts for nothing", () =>
+  test("a commit note for an entry that is not in the log is ignored", () =>
     inTempDirectory((root) => {
       for (const noted of [
         { index: 11, term: 1 },
@@ -60,7 +60,7 @@ describe("notes of what is committed", () => {
       }
     }));
 
-  test("a damaged one, one of another directory, and a file that was lost count for nothing", () =>
+  test("a commit note that is corrupt, empty or from another directory is ignored", () =>
     inTempDirectory((root) => {
       const [here, there] = [join(root, "here"), join(root, "there")];
       written(here, { index: 10, term: 1 });
@@ -80,7 +80,7 @@ describe("notes of what is committed", () => {
       expect(notedIn(here)).toBe(null);
     }));
 
-  test("a store without the column for them gets it, and keeps its log", () =>
+  test("a database without the committed column is migrated and keeps its log", () =>
     inTempDirectory((directory) => {
       written(directory, { index: 9, term: 1 });
       runSql(directory, "ALTER TABLE entries DROP COLUMN committed");

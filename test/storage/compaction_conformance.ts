@@ -1,4 +1,4 @@
-/** What every implementation of the storage port must do with a log that loses its beginning. */
+/** Conformance tests for log compaction, which every storage implementation must pass. */
 import { describe, expect } from "bun:test";
 import { seededRandom } from "../../src/lib/random.ts";
 import {
@@ -40,33 +40,28 @@ export function compactionConformance(name: string, open: () => World, { lives =
   };
 
   describe(`${name}: compaction`, () => {
-    check(
-      "S1: the log begins behind the compacted entry, also after a restart, with its snapshot and configuration",
-      (world) => {
-        const writer = filled(world);
-        writer.write({ compaction: compaction({ index: 4, term: 1 }, { index: 7, term: 1 }) });
-        writer.write({ entries: entriesOf({ from: 11, to: 12, term: 1 }) });
-        world.settle();
-        expect(() => world.storage.reader(group).entries({ from: 4, to: 5, bytesMax: 1 })).toThrow(
-          "outside the durable",
-        );
-        world.restart();
-        const restored = world.storage.load(group, threeVoters);
-        expect(restored).toEqual({
-          hardState: { term: 1, vote: 2 },
-          membership: otherVoters,
-          memberships: [],
-          boot: 2,
-          compacted: { index: 4, term: 1 },
-          snapshot: { index: 7, term: 1 },
-          termRuns: [{ index: 5, term: 1 }],
-          lastIndex: 12,
-        });
-        expect(logOf(world.storage, restored)).toEqual(entriesOf({ from: 5, to: 12, term: 1 }));
-      },
-    );
+    check("S1: the compacted log, its snapshot and its configuration survive a restart", (world) => {
+      const writer = filled(world);
+      writer.write({ compaction: compaction({ index: 4, term: 1 }, { index: 7, term: 1 }) });
+      writer.write({ entries: entriesOf({ from: 11, to: 12, term: 1 }) });
+      world.settle();
+      expect(() => world.storage.reader(group).entries({ from: 4, to: 5, bytesMax: 1 })).toThrow("outside the durable");
+      world.restart();
+      const restored = world.storage.load(group, threeVoters);
+      expect(restored).toEqual({
+        hardState: { term: 1, vote: 2 },
+        membership: otherVoters,
+        memberships: [],
+        boot: 2,
+        compacted: { index: 4, term: 1 },
+        snapshot: { index: 7, term: 1 },
+        termRuns: [{ index: 5, term: 1 }],
+        lastIndex: 12,
+      });
+      expect(logOf(world.storage, restored)).toEqual(entriesOf({ from: 5, to: 12, term: 1 }));
+    });
 
-    check("E1: a log of which nothing is left keeps the place and the term where it goes on", (world) => {
+    check("E1: a fully compacted log keeps its last index and term", (world) => {
       const writer = filled(world);
       writer.write({ compaction: compaction({ index: 10, term: 1 }) });
       world.settle();
@@ -78,7 +73,7 @@ export function compactionConformance(name: string, open: () => World, { lives =
       expect(logOf(world.storage, { ...restored, lastIndex: 11 })).toEqual(entriesOf({ from: 11, to: 11, term: 1 }));
     });
 
-    check("a snapshot may be recorded without anything being compacted", (world) => {
+    check("a snapshot can be recorded without compacting the log", (world) => {
       const writer = filled(world);
       writer.write({ compaction: compaction({ index: 0, term: 0 }, { index: 9, term: 1 }) });
       world.settle();
@@ -88,7 +83,7 @@ export function compactionConformance(name: string, open: () => World, { lives =
     });
 
     for (const at of [7, 10, 25]) {
-      check(`S2, S3: a log begins anew at ${at} in one write, whatever it held`, (world) => {
+      check(`S2, S3: a snapshot at index ${at} replaces the existing log in one write`, (world) => {
         const writer = filled(world);
         writer.write({ compaction: compaction({ index: 3, term: 1 }) });
         writer.write({
@@ -109,7 +104,7 @@ export function compactionConformance(name: string, open: () => World, { lives =
       });
     }
 
-    check("an empty log begins anew without a cut", (world) => {
+    check("a snapshot resets an empty log without a truncation", (world) => {
       world.storage.load(group, threeVoters);
       const writer = new Writer(world.storage);
       writer.write({ hardState: { term: 5, vote: 1 }, compaction: compaction({ index: 25, term: 4 }) });
@@ -121,38 +116,42 @@ export function compactionConformance(name: string, open: () => World, { lives =
     });
 
     const refused: readonly (readonly [what: string, changes: Partial<Persist>, message: string])[] = [
-      ["a beginning behind the end", { compaction: compaction({ index: 11, term: 1 }) }, "only an empty log"],
+      ["a compaction beyond the last index", { compaction: compaction({ index: 11, term: 1 }) }, "only an empty log"],
       [
-        "a snapshot of what is not there",
+        "a snapshot beyond the last index",
         { compaction: compaction({ index: 5, term: 1 }, { index: 11, term: 1 }) },
         "entries of the log",
       ],
-      ["the wrong term", { compaction: compaction({ index: 5, term: 2 }) }, "the entry that is there"],
       [
-        "another term for the same beginning",
+        "a compaction with the wrong term",
+        { compaction: compaction({ index: 5, term: 2 }) },
+        "the entry that is there",
+      ],
+      [
+        "a different term for the compacted index",
         { compaction: compaction({ index: 3, term: 2 }, { index: 4, term: 1 }) },
         "the entry that is there",
       ],
       [
-        "an earlier beginning",
+        "a decreasing compacted index",
         { compaction: compaction({ index: 2, term: 1 }, { index: 9, term: 1 }) },
         "never grows back",
       ],
-      ["an earlier snapshot", { compaction: compaction({ index: 3, term: 1 }) }, "never grows back"],
+      ["a decreasing snapshot index", { compaction: compaction({ index: 3, term: 1 }) }, "never grows back"],
       [
         "a compaction beyond its snapshot",
         { compaction: compaction({ index: 6, term: 1 }, { index: 5, term: 1 }) },
         "(rule S1)",
       ],
-      ["a cut into the compacted prefix", { truncateFrom: 3 }, "compacted prefix"],
+      ["a truncation into the compacted prefix", { truncateFrom: 3 }, "compacted prefix"],
       [
-        "a log that begins before its snapshot",
+        "a log reset to an index before its snapshot",
         { truncateFrom: 4, compaction: compaction({ index: 11, term: 1 }, { index: 12, term: 1 }) },
         "where the snapshot ends",
       ],
     ];
     for (const [what, changes, message] of refused) {
-      check(`${what} stops the process and leaves nothing on disk`, (world) => {
+      check(`${what} throws and writes nothing to disk`, (world) => {
         const writer = filled(world);
         writer.write({ compaction: compaction({ index: 3, term: 1 }, { index: 4, term: 1 }) });
         world.settle();
@@ -170,9 +169,9 @@ export function compactionConformance(name: string, open: () => World, { lives =
 
 /** One test for each seed. */
 export function compactionLives(name: string, open: () => World, seeds: readonly number[]): void {
-  describe(`${name}: a long life with compactions`, () => {
+  describe(`${name}: randomized writes with compactions`, () => {
     for (const seed of seeds) {
-      checkIn(open)(`random writes, compactions and power cuts keep the log (seed ${seed})`, (world) => {
+      checkIn(open)(`the log survives random writes, compactions and power cuts (seed ${seed})`, (world) => {
         randomLife(world, seed);
       });
     }

@@ -1,4 +1,4 @@
-/** What every implementation of the storage port must do. */
+/** Conformance tests that every storage implementation must pass. */
 import { describe, expect, test } from "bun:test";
 import { seededRandom } from "../../src/lib/random.ts";
 import {
@@ -40,7 +40,7 @@ export function storageConformance(name: string, open: () => World, { lives = [1
   const check = checkIn(open);
 
   describe(`${name}: loading`, () => {
-    check("a group that was never seen starts empty, with the configuration it is given", ({ storage }) => {
+    check("a new group starts empty with the given configuration", ({ storage }) => {
       expect(storage.load(group, threeVoters)).toEqual({
         hardState: { term: 0, vote: null },
         membership: threeVoters,
@@ -53,7 +53,7 @@ export function storageConformance(name: string, open: () => World, { lives = [1
       });
     });
 
-    check("a known group keeps its first configuration and counts its boots", (world) => {
+    check("an existing group keeps its initial configuration and increments its boot count", (world) => {
       world.storage.load(group, threeVoters);
       world.restart();
       expect(world.storage.load(group, newMembership({ voters: [7] })).membership).toEqual(threeVoters);
@@ -62,7 +62,7 @@ export function storageConformance(name: string, open: () => World, { lives = [1
       expect([boot, membership]).toEqual([3, threeVoters]);
     });
 
-    check("learners and votes are kept", (world) => {
+    check("learners and votes survive a restart", (world) => {
       world.storage.load(group, newMembership({ voters: [1], learners: [4, 5] }));
       new Writer(world.storage).write({ hardState: { term: 3, vote: 1 } });
       world.settle();
@@ -72,7 +72,7 @@ export function storageConformance(name: string, open: () => World, { lives = [1
       expect(membership).toEqual(newMembership({ voters: [1], learners: [4, 5] }));
     });
 
-    check("terms come back as runs", (world) => {
+    check("entry terms are loaded as runs", (world) => {
       world.storage.load(group, threeVoters);
       const entries = [1, 1, 1, 4, 6, 6].map((term, i) => entryOf({ index: i + 1, term }));
       new Writer(world.storage).append({ term: 6, vote: null }, entries);
@@ -87,7 +87,7 @@ export function storageConformance(name: string, open: () => World, { lives = [1
       ]);
     });
 
-    check("P15: a restart knows the durable log and nothing of what was committed", (world) => {
+    check("P15: a restart loads the durable log, and no commit index if none was recorded", (world) => {
       world.storage.load(group, newMembership({ voters: [1] }));
       new Writer(world.storage).append({ term: 1, vote: 1 }, entriesOf({ from: 1, to: 7, term: 1 }));
       world.settle();
@@ -108,7 +108,7 @@ export function storageConformance(name: string, open: () => World, { lives = [1
       expect(readAll(world.storage, 7)).toEqual(entriesOf({ from: 1, to: 7, term: 1 }));
     });
 
-    check("P15: a restart knows what the newest entries took along as committed, if the log holds it", (world) => {
+    check("P15: a restart loads the commit note of the newest entries if it matches the log", (world) => {
       world.storage.load(group, threeVoters);
       const writer = new Writer(world.storage);
       const committed = { index: 3, term: 1 };
@@ -132,7 +132,7 @@ export function storageConformance(name: string, open: () => World, { lives = [1
   });
 
   describe(`${name}: writing`, () => {
-    check("every kind of entry and size of payload comes back as it was written", (world) => {
+    check("entries of every kind and payload size round-trip", (world) => {
       const block = new Uint8Array(3_000_000).map((_, i) => i * 7);
       const payloads = [
         new Uint8Array(0),
@@ -153,7 +153,7 @@ export function storageConformance(name: string, open: () => World, { lives = [1
       expect(readAll(world.storage, 7)).toEqual([...entries, ...kinds]);
     });
 
-    check("M1: a restart finds the configurations in the log, and none that was truncated", (world) => {
+    check("M1: a restart loads the membership entries in the log, except truncated entries", (world) => {
       const change = (index: number, term: number) => entryOf({ index, term, kind: "membership" });
       world.storage.load(group, threeVoters);
       const writer = new Writer(world.storage);
@@ -171,13 +171,13 @@ export function storageConformance(name: string, open: () => World, { lives = [1
       expect(memberships).toEqual([change(1, 1), change(3, 1)]);
     });
 
-    check("a node that is to join starts with nobody", (world) => {
+    check("a joining node starts with an empty configuration", (world) => {
       expect(world.storage.load(group, noMembership).membership).toEqual(noMembership);
       world.restart();
       expect(world.storage.load(group, threeVoters).membership).toEqual(noMembership);
     });
 
-    check("P5: a truncation and what follows it are one write, and the old tail is gone for good", (world) => {
+    check("P5: a truncation and the following append are one write that removes the old tail", (world) => {
       world.storage.load(group, threeVoters);
       const writer = new Writer(world.storage);
       writer.append({ term: 1, vote: null }, entriesOf({ from: 1, to: 10, term: 1 }));
@@ -200,7 +200,7 @@ export function storageConformance(name: string, open: () => World, { lives = [1
       expect(readAll(world.storage, 7)).toEqual(expected);
     });
 
-    check("a truncation may take nothing, the whole log, or stand alone", (world) => {
+    check("a truncation may remove no entries or all entries, and needs no append", (world) => {
       world.storage.load(group, threeVoters);
       const writer = new Writer(world.storage);
       writer.append({ term: 1, vote: null }, entriesOf({ from: 1, to: 3, term: 1 }));
@@ -214,7 +214,7 @@ export function storageConformance(name: string, open: () => World, { lives = [1
       expect(readAll(world.storage, 1)).toEqual(entriesOf({ from: 1, to: 1, term: 2 }));
     });
 
-    check("P3: a term and the first entries of it are one write", (world) => {
+    check("P3: a new term must be written no later than its first entries", (world) => {
       world.storage.load(group, threeVoters);
       const entries = [entryOf({ index: 1, term: 5 })];
       expect(() => world.storage.persist([writeOf(1, { entries })])).toThrow("before its term (rule P3)");
@@ -228,7 +228,7 @@ export function storageConformance(name: string, open: () => World, { lives = [1
       expect([restored.hardState.term, restored.lastIndex]).toEqual([5, 1]);
     });
 
-    check("every write is confirmed once and in order, barriers too", (world) => {
+    check("every write, including a barrier, is confirmed once and in order", (world) => {
       const confirmed: (readonly [GroupId, number])[] = [];
       world.storage.load(0, threeVoters);
       world.storage.load(9, threeVoters);
@@ -248,7 +248,7 @@ export function storageConformance(name: string, open: () => World, { lives = [1
       ]);
     });
 
-    check("groups share a write and nothing else", (world) => {
+    check("groups written in one batch keep separate state", (world) => {
       world.storage.load(0, threeVoters);
       world.storage.load(1, newMembership({ voters: [5] }));
       const first = entriesOf({ from: 1, to: 3, term: 1 });
@@ -286,7 +286,7 @@ export function storageConformance(name: string, open: () => World, { lives = [1
       { from: 4, to: 4, bytesMax: 1, gives: [4] },
       { from: 3, to: 4, bytesMax: 0, gives: [3] },
     ];
-    check("a range ends at its limit of bytes, and is never empty", (world) => {
+    check("a read stops at its byte limit but returns at least one entry", (world) => {
       world.storage.load(group, threeVoters);
       const entries = sizes.map((size, i) => entryOf({ index: i + 1, term: 1, payload: new Uint8Array(size) }));
       new Writer(world.storage).append({ term: 1, vote: null }, entries);
@@ -301,7 +301,7 @@ export function storageConformance(name: string, open: () => World, { lives = [1
       }
     });
 
-    check("whoever reads may do with the payloads as he likes", (world) => {
+    check("modifying a returned payload does not change the stored entry", (world) => {
       world.storage.load(group, threeVoters);
       new Writer(world.storage).append({ term: 1, vote: 1 }, entriesOf({ from: 1, to: 3, term: 1 }));
       world.settle();
@@ -311,7 +311,7 @@ export function storageConformance(name: string, open: () => World, { lives = [1
       expect(payloads()).toEqual(before);
     });
 
-    check("a range outside the log is a bug of the caller", (world) => {
+    check("reading a range outside the log throws", (world) => {
       world.storage.load(group, threeVoters);
       new Writer(world.storage).append({ term: 1, vote: null }, entriesOf({ from: 1, to: 3, term: 1 }));
       world.settle();
@@ -327,35 +327,43 @@ export function storageConformance(name: string, open: () => World, { lives = [1
     });
   });
 
-  describe(`${name}: what it refuses`, () => {
+  describe(`${name}: invalid operations`, () => {
     const base: Persist = writeOf(1, {
       hardState: { term: 3, vote: 2 },
       entries: [...entriesOf({ from: 1, to: 4, term: 2 }), entryOf({ index: 5, term: 3 })],
     });
     const damaged: Entry = { ...entryOf({ index: 6, term: 3 }), checksum: 1 };
     const refused: readonly (readonly [what: string, changes: Partial<Persist>, message: string])[] = [
-      ["a gap", { entries: [entryOf({ index: 7, term: 3 })] }, "without a gap"],
-      ["an index twice", { entries: [entryOf({ index: 5, term: 3 })] }, "without a gap"],
-      ["a gap behind a truncation", { truncateFrom: 3, entries: [entryOf({ index: 4, term: 3 })] }, "without a gap"],
-      ["a falling term", { entries: [entryOf({ index: 6, term: 2 })] }, "never fall"],
+      ["an index gap", { entries: [entryOf({ index: 7, term: 3 })] }, "without a gap"],
+      ["a duplicate index", { entries: [entryOf({ index: 5, term: 3 })] }, "without a gap"],
       [
-        "a falling term behind a truncation",
+        "an index gap after a truncation",
+        { truncateFrom: 3, entries: [entryOf({ index: 4, term: 3 })] },
+        "without a gap",
+      ],
+      ["a decreasing entry term", { entries: [entryOf({ index: 6, term: 2 })] }, "never fall"],
+      [
+        "a decreasing entry term after a truncation",
         { truncateFrom: 3, entries: [entryOf({ index: 3, term: 1 })] },
         "never fall",
       ],
-      ["an entry above the term", { entries: [entryOf({ index: 6, term: 4 })] }, "before its term"],
+      ["an entry term above the current term", { entries: [entryOf({ index: 6, term: 4 })] }, "before its term"],
       ["an entry that does not match its checksum", { entries: [damaged] }, "match its checksum"],
-      ["a truncation behind the end", { truncateFrom: 7 }, "right behind it"],
+      ["a truncation beyond the last index", { truncateFrom: 7 }, "right behind it"],
       ["a truncation at 0", { truncateFrom: 0 }, "compacted prefix"],
-      ["a lower term", { hardState: { term: 2, vote: 2 } }, "never falls"],
-      ["another vote", { hardState: { term: 3, vote: 1 } }, "never changed inside its term"],
-      ["no vote after a vote (rule P4)", { hardState: { term: 3, vote: null } }, "never changed inside its term"],
-      ["a number left out", { seq: 3 }, "without a gap"],
-      ["a number twice", { seq: 1 }, "without a gap"],
-      ["an unknown group", { group: 4 }, "must be loaded"],
+      ["a decreasing current term", { hardState: { term: 2, vote: 2 } }, "never falls"],
+      ["a changed vote within a term", { hardState: { term: 3, vote: 1 } }, "never changed inside its term"],
+      [
+        "a cleared vote within a term (rule P4)",
+        { hardState: { term: 3, vote: null } },
+        "never changed inside its term",
+      ],
+      ["a skipped sequence number", { seq: 3 }, "without a gap"],
+      ["a duplicate sequence number", { seq: 1 }, "without a gap"],
+      ["a write to an unknown group", { group: 4 }, "must be loaded"],
     ];
     for (const [what, changes, message] of refused) {
-      check(`${what} stops the process and leaves nothing on disk`, (world) => {
+      check(`${what} throws and writes nothing to disk`, (world) => {
         world.storage.load(group, threeVoters);
         world.storage.persist([base]);
         world.settle();
@@ -368,7 +376,7 @@ export function storageConformance(name: string, open: () => World, { lives = [1
       });
     }
 
-    check("a new term may come with another vote", (world) => {
+    check("the vote may change in a new term", (world) => {
       world.storage.load(group, threeVoters);
       world.storage.persist([base]);
       const states: readonly HardState[] = [
@@ -382,7 +390,7 @@ export function storageConformance(name: string, open: () => World, { lives = [1
       expect(world.storage.load(group, threeVoters).hardState).toEqual({ term: 9, vote: 3 });
     });
 
-    check("calls out of turn", (world) => {
+    check("calls in an invalid state throw", (world) => {
       const { storage } = world;
       expect(() => storage.reader(group)).toThrow("must be loaded");
       expect(() => storage.load(group, newMembership({ voters: [], learners: [1] }))).toThrow("must have a voter");
@@ -412,9 +420,9 @@ export function storageConformance(name: string, open: () => World, { lives = [1
 
 /** One test for each seed: a random life takes longer than all others together. */
 export function storageLives(name: string, open: () => World, seeds: readonly number[]): void {
-  describe(`${name}: a long life`, () => {
+  describe(`${name}: randomized writes`, () => {
     for (const seed of seeds) {
-      checkIn(open)(`random writes and power cuts keep the log (seed ${seed})`, (world) => {
+      checkIn(open)(`the log survives random writes and power cuts (seed ${seed})`, (world) => {
         randomLife(world, seed);
       });
     }

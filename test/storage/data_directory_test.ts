@@ -37,7 +37,7 @@ function refusal(operation: () => unknown): string {
 }
 
 describe("data directory", () => {
-  test("one that is missing is created for its user alone, and opened again", () =>
+  test("a missing directory is created with owner-only permissions and can be reopened", () =>
     inTempDirectory((root) => {
       const directory = join(root, "a", "b");
       create(directory);
@@ -59,7 +59,7 @@ describe("data directory", () => {
       expect(readdirSync(directory).sort()).toEqual(["identity.json", "lock", "raft.db", "snapshots"]);
     }));
 
-  test("the cluster id that is stored wins", () =>
+  test("the stored cluster id takes precedence over the expected id", () =>
     inTempDirectory((directory) => {
       create(directory);
       const { identity, storage } = open(directory, { ...testIdentity, clusterId: "f".repeat(32) });
@@ -67,7 +67,7 @@ describe("data directory", () => {
       storage.close();
     }));
 
-  test("that of another node, another cluster or a newer format is refused and stays as it is", () =>
+  test("a directory of another node, another cluster or a newer format is rejected", () =>
     inTempDirectory((directory) => {
       create(directory);
       expect(refusal(() => open(directory, { ...testIdentity, nodeId: 2 }))).toBe(
@@ -91,7 +91,7 @@ describe("data directory", () => {
     `{"format":2,"cluster_id":"${testIdentity.clusterId}","cluster":"test","node_id":1}`,
     `{"format":2,"cluster_id":"${testIdentity.clusterId}","cluster":"test","node_id":1,"directory_number":0}`,
   ];
-  test("a damaged identity is refused, never made anew", () =>
+  test("a corrupt identity file is rejected and never regenerated", () =>
     inTempDirectory((directory) => {
       create(directory);
       for (const text of spoiled) {
@@ -101,7 +101,7 @@ describe("data directory", () => {
       }
     }));
 
-  test("the refusal of a damaged identity prints the copy that mends it", () =>
+  test("the error for a corrupt identity file includes the content that restores it", () =>
     inTempDirectory((directory) => {
       create(directory);
       const file = join(directory, "identity.json");
@@ -119,7 +119,7 @@ describe("data directory", () => {
       expect(hint.endsWith(whole.trim())).toBe(true);
     }));
 
-  test("P13: a log without identity is refused", () =>
+  test("P13: a log without an identity file is rejected", () =>
     inTempDirectory((directory) => {
       create(directory);
       rmSync(join(directory, "identity.json"));
@@ -128,7 +128,7 @@ describe("data directory", () => {
       expect(existsSync(join(directory, "identity.json"))).toBe(false);
     }));
 
-  test("P13: an identity without its log has forgotten its votes", () =>
+  test("P13: an identity file without its log is rejected, because the votes are lost", () =>
     inTempDirectory((directory) => {
       create(directory);
       const path = join(directory, "raft.db");
@@ -141,7 +141,7 @@ describe("data directory", () => {
       expect(refusal(() => open(directory))).toBe(expected);
     }));
 
-  test("P13: each directory has a number of its own, and keeps it", () =>
+  test("P13: each directory has a unique number that persists across restarts", () =>
     inTempDirectory((root) => {
       const numbers = ["a", "b", "b"].map((name) => {
         const { identity, storage } = open(join(root, name));
@@ -153,7 +153,7 @@ describe("data directory", () => {
       expect(numbers.every((number) => Number.isSafeInteger(number) && number > 0)).toBe(true);
     }));
 
-  test("P13: the log of another directory of the same node is refused", () =>
+  test("P13: a log from another directory of the same node is rejected", () =>
     inTempDirectory((root) => {
       const [ours, theirs] = [join(root, "ours"), join(root, "theirs")];
       for (const directory of [ours, theirs]) create(directory);
@@ -161,7 +161,7 @@ describe("data directory", () => {
       expect(refusal(() => open(ours))).toBe(`DATA_FOREIGN Cannot open ${ours}: raft.db belongs to another node`);
     }));
 
-  test("P13: a directory without a number is given one, wherever that was cut off", () =>
+  test("P13: an older directory is assigned a number, even if the upgrade is interrupted", () =>
     inTempDirectory((directory) => {
       create(directory);
       const file = join(directory, "identity.json");
@@ -185,7 +185,7 @@ describe("data directory", () => {
       expect(refusal(() => open(directory, { ...testIdentity, nodeId: 2 }))).toContain("belongs to another node");
     }));
 
-  test("the log of another node is refused", () =>
+  test("a log from another node is rejected", () =>
     inTempDirectory((root) => {
       const [ours, theirs] = [join(root, "ours"), join(root, "theirs")];
       create(ours);
@@ -194,7 +194,7 @@ describe("data directory", () => {
       expect(refusal(() => open(ours))).toBe(`DATA_FOREIGN Cannot open ${ours}: raft.db belongs to another node`);
     }));
 
-  test("a directory with other things in it is refused and stays as it is", () =>
+  test("a directory that contains unrelated files is rejected and left unchanged", () =>
     inTempDirectory((directory) => {
       writeFileSync(join(directory, "holiday.jpg"), "");
       expect(refusal(() => open(directory))).toBe(
@@ -203,14 +203,14 @@ describe("data directory", () => {
       expect(readdirSync(directory)).toEqual(["holiday.jpg"]);
     }));
 
-  test("a path that is no directory, or cannot be one, is refused", () =>
+  test("a path that is a file, or is below a file, is rejected", () =>
     inTempDirectory((root) => {
       writeFileSync(join(root, "file"), "");
       expect(refusal(() => open(join(root, "file")))).toContain("LOCAL_RESOURCE Cannot open");
       expect(refusal(() => open(join(root, "file", "below")))).toContain("LOCAL_RESOURCE Cannot open");
     }));
 
-  test("a first start that was cut off anywhere is taken up again", () =>
+  test("initialization resumes after an interruption at any stage", () =>
     inTempDirectory((root) => {
       const stages: readonly ((directory: string) => void)[] = [
         (directory) => mkdirSync(directory),
@@ -243,14 +243,14 @@ describe("data directory", () => {
       }
     }));
 
-  test("an owner that the database does not know is refused", () =>
+  test("a database without an owner record is rejected as corrupt", () =>
     inTempDirectory((directory) => {
       create(directory);
       runSql(directory, "DELETE FROM meta WHERE name = 'owner'");
       expect(refusal(() => open(directory))).toContain("DATA_CORRUPT");
     }));
 
-  test("whether it is in use can be asked without changing it", () =>
+  test("directoryInUse reports whether the directory is locked, without modifying it", () =>
     inTempDirectory((directory) => {
       expect(directoryInUse({ runtime, directory })).toBe(false);
       expect(directoryInUse({ runtime, directory: join(directory, "missing") })).toBe(false);
@@ -265,8 +265,8 @@ describe("data directory", () => {
     }));
 });
 
-describe("data directory and garbage", () => {
-  test("the lock is held although nobody refers to the storage any more", () =>
+describe("data directory and garbage collection", () => {
+  test("the lock stays held after the storage becomes unreferenced", () =>
     inTempDirectory(async (directory) => {
       const forget = (): unknown => open(directory).identity;
       forget();
@@ -276,9 +276,9 @@ describe("data directory and garbage", () => {
     }));
 });
 
-describe("data directory and processes", () => {
+describe("data directory with multiple processes", () => {
   test(
-    "a process holds it until it is killed, and what it was told is durable is there",
+    "a process holds the lock until it is killed, and its confirmed writes survive",
     () =>
       inTempDirectory(async (directory) => {
         const child = runChild("hold", directory);
@@ -297,7 +297,7 @@ describe("data directory and processes", () => {
   );
 
   test(
-    "of processes that race for an empty directory one creates it, the others are turned away",
+    "exactly one of several racing processes creates the directory; the others are rejected",
     () =>
       inTempDirectory(async (root) => {
         const directory = join(root, "data");
@@ -315,7 +315,7 @@ describe("data directory and processes", () => {
   );
 
   test(
-    "P7, P8: a write that fails is not confirmed, and nothing is read or written after it",
+    "P7, P8: a failed write is not confirmed, and all later reads and writes fail",
     () =>
       inTempDirectory(async (directory) => {
         // The limit on file sizes makes the disk end in the middle of a write, for this one process.

@@ -1,4 +1,4 @@
-/** Storage that goes on while its disk syncs: what the port asks of every storage, and what only this one can do wrong. */
+/** Group commit storage, which accepts writes during an fsync: the conformance suites and its own failure modes. */
 import { join } from "node:path";
 import { expect, test } from "bun:test";
 import { inTempDirectory } from "../helpers/temp_directory.ts";
@@ -15,7 +15,7 @@ groupsConformance("group commit", groupCommitWorld);
 
 const hardState = { term: 1, vote: 1 };
 
-test("P1: what comes while the disk is busy is confirmed in order, and not before it is in the files", () =>
+test("P1: writes queued while the disk is busy are confirmed in order, once they are on disk", () =>
   inTempDirectory(async (root) => {
     const data = join(root, "data");
     const storage = openGroupCommit(data);
@@ -42,7 +42,7 @@ test("P1: what comes while the disk is busy is confirmed in order, and not befor
     expect(found.filter((ahead) => ahead < 0)).toEqual([]);
   }));
 
-test("what has piled up while the disk was busy is written in bites of a megabyte", () =>
+test("writes queued while the disk is busy are written in batches of about 1 MiB", () =>
   inTempDirectory((root) => {
     const data = join(root, "data");
     const storage = openGroupCommit(data);
@@ -56,7 +56,7 @@ test("what has piled up while the disk was busy is written in bites of a megabyt
     expect([...lastInFiles.values()]).toEqual([1, 3, 3, 5, 5]);
   }));
 
-test("a small write on a quick disk is confirmed before persist returns, a large one after it", () =>
+test("on a fast disk, a small write is confirmed synchronously and a large write asynchronously", () =>
   inTempDirectory((root) => {
     const directory = join(root, "data");
     openGroupCommit(directory).close();
@@ -75,7 +75,7 @@ test("a small write on a quick disk is confirmed before persist returns, a large
     storage.close();
   }));
 
-test("closing makes durable and confirms what was taken", () =>
+test("close makes pending writes durable and confirms them", () =>
   inTempDirectory((directory) => {
     const storage = openGroupCommit(directory);
     storage.load(group, threeVoters);
@@ -91,7 +91,7 @@ test("closing makes durable and confirms what was taken", () =>
     again.close();
   }));
 
-test("after a write that breaks a rule nothing is taken or read any more, and closing lets go of the directory", () =>
+test("after an invalid write, reads and writes fail and close still releases the directory", () =>
   inTempDirectory((directory) => {
     const storage = openGroupCommit(directory);
     storage.load(group, threeVoters);

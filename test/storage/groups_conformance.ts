@@ -1,4 +1,4 @@
-/** What every implementation of the storage port must do with many groups in one store. */
+/** Conformance tests for multiple groups in one storage, which every implementation must pass. */
 import { describe, expect } from "bun:test";
 import type { Entry, GroupId } from "../../src/raft/mod.ts";
 import type { Storage } from "../../src/storage/mod.ts";
@@ -26,8 +26,8 @@ function fill(storage: Storage): void {
 export function groupsConformance(name: string, open: () => World): void {
   const check = checkIn(open);
 
-  describe(`${name}: many groups`, () => {
-    check("each has a log and a vote of its own, and counts its boots", (world) => {
+  describe(`${name}: multiple groups`, () => {
+    check("each group has its own log, vote and boot count", (world) => {
       expect(world.storage.storedGroups()).toEqual({ groups: [], droppedAt: 0 });
       fill(world.storage);
       world.settle();
@@ -40,7 +40,7 @@ export function groupsConformance(name: string, open: () => World): void {
       }
     });
 
-    check("cutting the log of one leaves the others whole", (world) => {
+    check("truncating one group's log does not affect other groups", (world) => {
       fill(world.storage);
       world.storage.persist([{ ...writeOf(2, { truncateFrom: 1 }), group: 2 }]);
       world.settle();
@@ -49,7 +49,7 @@ export function groupsConformance(name: string, open: () => World): void {
       expect(restored.map(({ lastIndex }) => lastIndex)).toEqual([1, 2, 0, 4, 5, 6]);
     });
 
-    check("a dropped group leaves nothing but the entry that says so", (world) => {
+    check("dropping a group deletes its state and records the index of the drop", (world) => {
       fill(world.storage);
       let done = 0;
       world.storage.drop([1, 8177], 77, () => done++);
@@ -65,7 +65,7 @@ export function groupsConformance(name: string, open: () => World): void {
       expect(second).toMatchObject({ boot: 1, lastIndex: 0, hardState: { term: 0, vote: null } });
     });
 
-    check("writes of others go on around a drop", (world) => {
+    check("dropping a group does not disturb writes of other groups", (world) => {
       fill(world.storage);
       const confirmed: string[] = [];
       world.storage.onPersisted = (group, seq) => confirmed.push(`${group}:${seq}`);

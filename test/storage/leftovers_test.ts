@@ -1,4 +1,4 @@
-/** What dropped groups leave in the database goes piece by piece, whatever happens in between. */
+/** The entries of dropped groups are deleted incrementally, and the deletion resumes after a restart. */
 import { expect, test } from "bun:test";
 import { join } from "node:path";
 import { inspectDirectory } from "../../src/storage/mod.ts";
@@ -19,10 +19,10 @@ function rowsIn(directory: string): Readonly<Record<string, number>> {
 }
 
 for (const [name, open] of [
-  ["while it is waited for the disk", openStorage],
-  ["while the disk syncs beside the node", openGroupCommit],
+  ["synchronous fsync", openStorage],
+  ["group commit", openGroupCommit],
 ] as const) {
-  test(`a long log of a dropped group is deleted in pieces, and on after a power cut between two: ${name}`, () =>
+  test(`a dropped group's log is deleted in batches, resuming after a power cut: ${name}`, () =>
     inTempDirectory((parent) => {
       const [before, after] = [join(parent, "before"), join(parent, "after")];
       openGroupCommit(before).close(); // makes the directory

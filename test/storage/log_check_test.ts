@@ -1,4 +1,4 @@
-/** Rules P3, P11 and P12 from outside: what a check of a directory finds, all of it, without changing a byte. */
+/** Rules P3, P11 and P12 offline: the check of a data directory reports every error and modifies nothing. */
 import { describe, expect, test } from "bun:test";
 import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -39,8 +39,8 @@ function bytesIn(directory: string): Readonly<Record<string, string>> {
   return Object.fromEntries(names.sort().map((name) => [name, readFileSync(join(directory, name), "base64")]));
 }
 
-describe("checking a data directory", () => {
-  test("finds nothing in one that is whole, and changes nothing", () =>
+describe("data directory check", () => {
+  test("reports no errors for an intact directory and does not modify it", () =>
     inTempDirectory((root) => {
       const directory = written(root);
       const before = bytesIn(directory);
@@ -52,18 +52,26 @@ describe("checking a data directory", () => {
 
   const damages: readonly (readonly [what: string, sql: string, problems: readonly string[]])[] = [
     [
-      "two damages at once",
+      "two corrupt entries",
       "UPDATE entries SET term = 2 WHERE idx = 5; UPDATE entries SET kind = 'other' WHERE idx = 30",
       ["group 0: entry 5: checksum mismatch", "group 0: entry 30: malformed"],
     ],
-    ["a gap", "DELETE FROM entries WHERE idx IN (7, 8)", ["group 0: entry 7: missing", "group 0: entry 8: missing"]],
-    ["a tail that is gone", "DELETE FROM entries WHERE idx = 40", ["group 0: entry 40: missing"]],
-    ["another vote", "UPDATE groups SET vote = 1", ["group 0: its state: checksum mismatch"]],
-    ["no state", "DELETE FROM groups", ["group 0: its state is missing: term, vote and members"]],
-    ["a stranger's file", "UPDATE meta SET value = 'x' WHERE name = 'owner'", ["raft.db was written for x"]],
+    [
+      "a gap in the log",
+      "DELETE FROM entries WHERE idx IN (7, 8)",
+      ["group 0: entry 7: missing", "group 0: entry 8: missing"],
+    ],
+    ["a missing last entry", "DELETE FROM entries WHERE idx = 40", ["group 0: entry 40: missing"]],
+    ["a modified vote", "UPDATE groups SET vote = 1", ["group 0: its state: checksum mismatch"]],
+    ["a missing group state", "DELETE FROM groups", ["group 0: its state is missing: term, vote and members"]],
+    [
+      "a database with another owner",
+      "UPDATE meta SET value = 'x' WHERE name = 'owner'",
+      ["raft.db was written for x"],
+    ],
   ];
   for (const [what, sql, problems] of damages) {
-    test(`names ${what}`, () =>
+    test(`reports ${what}`, () =>
       inTempDirectory((root) => {
         const directory = written(root);
         runSql(directory, sql);
@@ -71,7 +79,7 @@ describe("checking a data directory", () => {
       }));
   }
 
-  test("names a frame of the write-ahead log that rotted, which SQLite passes over", () =>
+  test("reports a corrupt write-ahead log frame that SQLite would ignore", () =>
     inTempDirectory((root) => {
       const directory = join(root, "live");
       mkdirSync(directory);
@@ -90,7 +98,7 @@ describe("checking a data directory", () => {
       expect(bytesIn(copy)).toEqual(before);
     }));
 
-  test("names what an entry carries that nobody here can read", () =>
+  test("reports an entry with an unknown payload version", () =>
     inTempDirectory((root) => {
       const directory = join(root, "new");
       const { storage } = openDataDirectory({ runtime, directory, expected: testIdentity });
@@ -110,7 +118,7 @@ describe("checking a data directory", () => {
       expect(problems).toEqual(["group 0: entry 1: unknown payload version 9"]);
     }));
 
-  test("a lost or damaged identity is one problem among others", () =>
+  test("reports a missing or corrupt identity file and continues checking", () =>
     inTempDirectory((root) => {
       const directory = written(root);
       writeFileSync(join(directory, "identity.json"), "{");
@@ -120,7 +128,7 @@ describe("checking a data directory", () => {
       expect(problemsOf(directory)).toEqual(["identity.json is missing", "group 0: entry 3: missing"]);
     }));
 
-  test("shows every entry but the damaged one", () =>
+  test("inspection returns every entry except the corrupt entry", () =>
     inTempDirectory((root) => {
       const directory = written(root);
       runSql(directory, "UPDATE entries SET term = 2 WHERE idx = 5");
@@ -136,7 +144,7 @@ describe("checking a data directory", () => {
       ]);
     }));
 
-  test("is refused while a node writes, and where there is no log", () =>
+  test("fails if the directory is in use, has no log or has an invalid database file", () =>
     inTempDirectory((root) => {
       const directory = join(root, "used");
       const { storage } = openDataDirectory({ runtime, directory, expected: testIdentity });

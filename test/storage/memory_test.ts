@@ -24,7 +24,7 @@ groupsConformance("memory storage", () => memoryWorld({ autoComplete: false }));
 storageConformance("memory storage that completes at once", () => memoryWorld({ autoComplete: true }));
 compactionConformance("memory storage", () => memoryWorld({ autoComplete: false }));
 
-describe("memory storage as a disk that can fail", () => {
+describe("memory storage fault injection", () => {
   /** Three calls of `persist` that nobody completed. */
   function pendingWrites(): { readonly storage: MemoryStorage; readonly confirmed: number[] } {
     const storage = new MemoryStorage();
@@ -46,7 +46,7 @@ describe("memory storage as a disk that can fail", () => {
     return { storage, confirmed };
   }
 
-  test("nothing is confirmed, readable or kept before it completes", () => {
+  test("a write is not confirmed, readable or durable until it completes", () => {
     const { storage, confirmed } = pendingWrites();
     expect([storage.pendingCount, confirmed]).toEqual([3, []]);
     expect(() => readAll(storage, 1)).toThrow("outside the durable log");
@@ -54,7 +54,7 @@ describe("memory storage as a disk that can fail", () => {
     expect([lastIndex, hardState, boot]).toEqual([0, { term: 0, vote: null }, 2]);
   });
 
-  test("one call completes at a time, in order, and a barrier waits for those before it", () => {
+  test("persist calls complete one at a time in order, and a barrier waits for earlier writes", () => {
     const { storage, confirmed } = pendingWrites();
     storage.completeOne();
     expect([storage.pendingCount, confirmed]).toEqual([2, [1, 2]]);
@@ -66,7 +66,7 @@ describe("memory storage as a disk that can fail", () => {
     expect([storage.pendingCount, confirmed]).toEqual([0, [1, 2, 3, 4]]);
   });
 
-  test("P3, P5: a power cut keeps a prefix of the calls, each as a whole", () => {
+  test("P3, P5: a power cut keeps a prefix of the persist calls, each atomically", () => {
     const lives = [0, 1, 2, 3].map((unconfirmed) => {
       const { storage, confirmed } = pendingWrites();
       const restarted = storage.crash({ unconfirmed });
@@ -77,7 +77,7 @@ describe("memory storage as a disk that can fail", () => {
     expect(lives).toEqual([[0], [1, 1, 1, 1], [2, 1, 2], [2, 1, 2]]);
   });
 
-  test("a power cut leaves any one of the notes of what is committed", () => {
+  test("a power cut may keep any of the commit notes, or none", () => {
     const committedAfter = (options: CrashOptions): EntryId | undefined => {
       const storage = new MemoryStorage({ autoComplete: true });
       storage.load(group, threeVoters);
@@ -90,7 +90,7 @@ describe("memory storage as a disk that can fail", () => {
     expect(committedAfter({ noteLeft: () => null })).toBeUndefined();
   });
 
-  test("after a power cut the old storage is dead", () => {
+  test("the old storage instance is unusable after a power cut", () => {
     const { storage } = pendingWrites();
     storage.crash();
     expect(() => storage.persist([])).toThrow("lost its power");
@@ -98,7 +98,7 @@ describe("memory storage as a disk that can fail", () => {
     expect(() => storage.crash()).toThrow("lost its power");
   });
 
-  test("P12: a payload that somebody wrote to is refused, naming the entry", () => {
+  test("P12: a payload modified after the write is rejected with an error that names the entry", () => {
     const storage = new MemoryStorage({ autoComplete: true });
     storage.load(group, threeVoters);
     const payload = new Uint8Array([1, 2, 3]);
@@ -109,7 +109,7 @@ describe("memory storage as a disk that can fail", () => {
     expect(() => storage.crash().load(group, threeVoters)).toThrow("entry 2 of group 0: checksum mismatch");
   });
 
-  test("P12: every bit that flips on the disk is noticed when it is read, and at the next start", () => {
+  test("P12: any flipped bit is detected on read and at the next startup", () => {
     const payload = new Uint8Array([1, 2]);
     for (let bit = 0; bit < 8 * (4 + payload.length); bit++) {
       const storage = new MemoryStorage({ autoComplete: true });

@@ -1,4 +1,4 @@
-/** Saved snapshots: what was put in comes out, no damage passes, and a directory that is made of one is whole or not there. */
+/** Saved snapshots: round trips, corruption detection, and the atomic restore of a data directory. */
 import { describe, expect, test } from "bun:test";
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -55,7 +55,7 @@ function damageOf(path: string): string {
 
 describe("a saved snapshot", () => {
   for (const length of [0, 1, 1000, chunkBytes, 2 * chunkBytes + 1]) {
-    test(`of ${length} bytes comes back as it was, and is the same however it arrived`, () =>
+    test(`round-trips ${length} bytes, and its encoding does not depend on the slice size`, () =>
       inTempDirectory((directory) => {
         const path = join(directory, "file");
         const image = imageOf(length);
@@ -74,7 +74,7 @@ describe("a saved snapshot", () => {
       }));
   }
 
-  test("with any byte changed, or cut anywhere, or longer, is refused", () =>
+  test("is rejected if any byte is changed, or if the file is truncated or extended", () =>
     inTempDirectory((directory) => {
       const path = join(directory, "file");
       const whole = saved(imageOf(200));
@@ -94,7 +94,7 @@ describe("a saved snapshot", () => {
       expect(damageOf(path)).toBe("it is not a proa backup");
     }));
 
-  test("whose parts come from two files of the same place is refused", () =>
+  test("is rejected if its digest comes from another snapshot at the same index", () =>
     inTempDirectory((directory) => {
       const path = join(directory, "file");
       const [one, other] = [saved(imageOf(200, 1)), saved(imageOf(200, 2))];
@@ -102,7 +102,7 @@ describe("a saved snapshot", () => {
       expect(damageOf(path)).toBe("the file does not match its digest");
     }));
 
-  test("is whole for who receives it only with all its bytes, however they arrive", () => {
+  test("passes the streaming digest check only if complete and intact, for any chunk size", () => {
     const bytes = saved(imageOf(5000));
     const isWhole = (received: Uint8Array, step: number): boolean => {
       const check = new DigestCheck();
@@ -135,7 +135,7 @@ describe("a restored directory", () => {
     },
   };
 
-  test("is that of a node whose log begins with the snapshot", () =>
+  test("opens as a node whose log starts at the snapshot", () =>
     inTempDirectory((root) => {
       const directory = join(root, "a", "b");
       createRestoredDirectory({ runtime, directory }, restoring);
@@ -162,7 +162,7 @@ describe("a restored directory", () => {
       storage.close();
     }));
 
-  test("is made only where nothing is", () =>
+  test("cannot be created in a non-empty directory", () =>
     inTempDirectory((directory) => {
       writeFileSync(join(directory, "mine"), "text");
       let refusal: unknown = null;
@@ -175,7 +175,7 @@ describe("a restored directory", () => {
       expect(readdirSync(directory)).toEqual(["mine"]);
     }));
 
-  test("that fails half way leaves everything as it was", () =>
+  test("is cleaned up if the restore fails partway", () =>
     inTempDirectory((root) => {
       const failing = {
         ...restoring,
@@ -193,7 +193,7 @@ describe("a restored directory", () => {
       expect(readdirSync(empty)).toEqual([]);
     }));
 
-  test("that a power cut left without its last file is no node's", () =>
+  test("is rejected if a power cut left it without its identity file", () =>
     inTempDirectory((directory) => {
       createRestoredDirectory({ runtime, directory }, restoring);
       rmSync(join(directory, "identity.json"));

@@ -1,4 +1,4 @@
-/** What every body of the snapshot port must do. */
+/** Conformance tests that every snapshot store must pass. */
 import { describe, expect, test } from "bun:test";
 import { CorruptError } from "../../src/lib/errors.ts";
 import { newMembership } from "../../src/raft/mod.ts";
@@ -87,7 +87,7 @@ export function snapshotConformance(name: string, open: () => SnapshotWorld): vo
   };
 
   describe(`${name}: writing and reading`, () => {
-    check("what was committed is read back, from any offset, in parts of any size, also after a restart", (world) => {
+    check("a committed snapshot is readable after a restart, from any offset and in any chunk size", (world) => {
       for (const length of [0, 1, 1000, chunkBytes - 1, chunkBytes, chunkBytes + 1, 3 * chunkBytes + 77]) {
         const meta = metaAt(10 + length);
         const image = imageOf(length);
@@ -106,7 +106,7 @@ export function snapshotConformance(name: string, open: () => SnapshotWorld): vo
       }
     });
 
-    check("M12: the configuration is kept as it is, in the middle of a change, too", ({ store }) => {
+    check("M12: a snapshot preserves a joint configuration", ({ store }) => {
       const server = { id: 7, replicate: "é:4001", service: "é:5001" };
       const membership = {
         ...newMembership({ voters: [7], servers: [server] }),
@@ -119,7 +119,7 @@ export function snapshotConformance(name: string, open: () => SnapshotWorld): vo
       reader.close();
     });
 
-    check("a part that was read stays as it is when more is read", ({ store }) => {
+    check("a returned buffer is not overwritten by later reads", ({ store }) => {
       const image = imageOf(2 * chunkBytes);
       const reader = store.open(write(store, metaAt(1), image));
       const part = reader.read({ offset: 5, bytesMax: 100 });
@@ -128,15 +128,15 @@ export function snapshotConformance(name: string, open: () => SnapshotWorld): vo
       expect(same(part, image.subarray(5, 105))).toBe(true);
     });
 
-    check("a reader is asked for offsets inside the snapshot", ({ store }) => {
+    check("reading at an offset beyond the snapshot throws", ({ store }) => {
       const reader = store.open(write(store, metaAt(1), imageOf(10)));
       expect(() => reader.read({ offset: 11, bytesMax: 1 })).toThrow("inside it");
       reader.close();
     });
   });
 
-  describe(`${name}: what exists`, () => {
-    check("P10: a snapshot exists once it is committed, and never if it is not", (world) => {
+  describe(`${name}: commit, listing and removal`, () => {
+    check("P10: a snapshot exists only after it is committed", (world) => {
       const writer = world.store.create(metaAt(5));
       writer.append(imageOf(2 * chunkBytes));
       expect(world.store.list()).toEqual([]);
@@ -151,7 +151,7 @@ export function snapshotConformance(name: string, open: () => SnapshotWorld): vo
       expect(world.store.list()).toEqual([committed]);
     });
 
-    check("a writer ends once", ({ store }) => {
+    check("a writer cannot be used after commit or abort", ({ store }) => {
       const committed = store.create(metaAt(1));
       committed.commit();
       committed.abort();
@@ -165,7 +165,7 @@ export function snapshotConformance(name: string, open: () => SnapshotWorld): vo
       expect(store.list()).toEqual([committed.name]);
     });
 
-    check("snapshots are listed by group, index and term, and named after them", ({ store }) => {
+    check("snapshots are named and sorted by group, index and term", ({ store }) => {
       const ids = [
         { group: 0, index: 9, term: 1 },
         { group: 0, index: 10, term: 1 },
@@ -178,7 +178,7 @@ export function snapshotConformance(name: string, open: () => SnapshotWorld): vo
       expect(snapshotName(metaAt(42))).toBe("0-42-2.snapshot");
     });
 
-    check("snapshots are removed by name, or all but some, and nobody minds what is gone", (world) => {
+    check("remove and removeAllBut delete snapshots and ignore missing names", (world) => {
       const names = [1, 2, 3, 4].map((index) => write(world.store, metaAt(index), imageOf(10)));
       world.store.remove(names[0] ?? "");
       world.store.remove(names[0] ?? "");
@@ -190,7 +190,7 @@ export function snapshotConformance(name: string, open: () => SnapshotWorld): vo
       expect(world.store.list()).toEqual([]);
     });
 
-    check("S4: what is read or written now goes on when snapshots are removed", ({ store }) => {
+    check("S4: removing snapshots does not affect open readers and writers", ({ store }) => {
       const image = imageOf(3 * chunkBytes);
       const reader = store.open(write(store, metaAt(1), image));
       const writer = store.create(metaAt(2));
@@ -205,27 +205,24 @@ export function snapshotConformance(name: string, open: () => SnapshotWorld): vo
       expect(same(read(store, writer.name), image)).toBe(true);
     });
 
-    check(
-      "S4: one snapshot may be written twice at once: the last to commit wins, and readers keep theirs",
-      ({ store }) => {
-        const [first, second, third] = [1, 2, 3].map(() => store.create(metaAt(1)));
-        first?.append(imageOf(1000, 1));
-        second?.append(imageOf(2000, 2));
-        third?.append(imageOf(3000, 3));
-        second?.commit();
-        const reader = store.open(snapshotName(metaAt(1)));
-        third?.abort();
-        first?.commit();
-        expect(store.list().length).toBe(1);
-        expect(same(read(store, snapshotName(metaAt(1))), imageOf(1000, 1))).toBe(true);
-        expect(same(reader.read({ offset: 0, bytesMax: 9999 }), imageOf(2000, 2))).toBe(true);
-        reader.close();
-      },
-    );
+    check("S4: the last concurrent writer of a snapshot wins, and open readers are unaffected", ({ store }) => {
+      const [first, second, third] = [1, 2, 3].map(() => store.create(metaAt(1)));
+      first?.append(imageOf(1000, 1));
+      second?.append(imageOf(2000, 2));
+      third?.append(imageOf(3000, 3));
+      second?.commit();
+      const reader = store.open(snapshotName(metaAt(1)));
+      third?.abort();
+      first?.commit();
+      expect(store.list().length).toBe(1);
+      expect(same(read(store, snapshotName(metaAt(1))), imageOf(1000, 1))).toBe(true);
+      expect(same(reader.read({ offset: 0, bytesMax: 9999 }), imageOf(2000, 2))).toBe(true);
+      reader.close();
+    });
   });
 
-  describe(`${name}: damage`, () => {
-    check("P12: a damaged chunk is named, never read, and leaves the others readable", (world) => {
+  describe(`${name}: corruption`, () => {
+    check("P12: a corrupt chunk is reported, and the other chunks stay readable", (world) => {
       const image = imageOf(3 * chunkBytes + 5);
       const file = write(world.store, metaAt(1), image);
       const endBytes = 20;
@@ -239,7 +236,7 @@ export function snapshotConformance(name: string, open: () => SnapshotWorld): vo
       reader.close();
     });
 
-    check("P12: a bit flipped anywhere is found, and the snapshot named", (world) => {
+    check("P12: a bit flip at any offset fails with an error that names the snapshot", (world) => {
       const file = write(world.store, metaAt(1), imageOf(50));
       const size = world.fileBytes(file);
       const parts = new Set<string>();

@@ -1,4 +1,4 @@
-/** Snapshots in files and in memory; for files, what a crash at any moment leaves, and what only a disk can do. */
+/** Snapshot stores on disk and in memory, including crashes and I/O errors. */
 import { describe, expect, test } from "bun:test";
 import {
   cpSync,
@@ -63,8 +63,8 @@ function fileWorld(): SnapshotWorld {
 snapshotConformance("snapshots in memory", memoryWorld);
 snapshotConformance("snapshots in files", fileWorld);
 
-describe("snapshots in memory as a disk that can fail", () => {
-  test("after a power cut the old store and its writers are dead", () => {
+describe("in-memory snapshots: fault injection", () => {
+  test("the old store and its writers are unusable after a power cut", () => {
     const store = new MemorySnapshots();
     const writer = store.create(metaAt(1));
     const restarted = store.crash();
@@ -74,14 +74,14 @@ describe("snapshots in memory as a disk that can fail", () => {
   });
 });
 
-describe("snapshots in memory: a removal that was not synced", () => {
+describe("in-memory snapshots: an unsynced removal", () => {
   const commit = (store: MemorySnapshots, index: number): string => {
     const writer = store.create(metaAt(index));
     writer.commit();
     return writer.name;
   };
 
-  test("is undone by a power cut, for each snapshot or not", () => {
+  test("may be undone by a power cut, independently for each snapshot", () => {
     const store = new MemorySnapshots();
     const [first, second, third] = [commit(store, 1), commit(store, 2), commit(store, 3)];
     store.removeAllBut(0, [third]);
@@ -91,7 +91,7 @@ describe("snapshots in memory: a removal that was not synced", () => {
     expect(restarted.list()).not.toContain(first);
   });
 
-  test("is final once another snapshot was committed, for that syncs the directory", () => {
+  test("becomes durable when the next snapshot commit syncs the directory", () => {
     const store = new MemorySnapshots();
     store.remove(commit(store, 1));
     const second = commit(store, 2);
@@ -100,7 +100,7 @@ describe("snapshots in memory: a removal that was not synced", () => {
 });
 
 describe("snapshot files", () => {
-  test("the same image makes the same file, however it arrives", () =>
+  test("an image produces the same file for any slice size", () =>
     inTempDirectory((directory) => {
       const store = openSnapshotFiles(directory);
       const image = imageOf(2 * chunkBytes + 1000);
@@ -111,7 +111,7 @@ describe("snapshot files", () => {
       expect(readdirSync(directory)).toEqual(["0-1-2.snapshot"]);
     }));
 
-  test("P12: truncation, bytes behind the end, chunks exchanged and files renamed are damage", () =>
+  test("P12: truncation, trailing bytes, swapped chunks and renamed files are detected", () =>
     inTempDirectory((directory) => {
       const store = openSnapshotFiles(directory);
       const name = write(store, metaAt(1), imageOf(2 * chunkBytes + 7));
@@ -151,7 +151,7 @@ describe("snapshot files", () => {
       );
     }));
 
-  test("a writer that gives up leaves nothing behind", () =>
+  test("an aborted writer leaves no file behind", () =>
     inTempDirectory((directory) => {
       const writer = openSnapshotFiles(directory).create(metaAt(1));
       writer.append(imageOf(2 * chunkBytes));
@@ -160,7 +160,7 @@ describe("snapshot files", () => {
       expect(readdirSync(directory)).toEqual([]);
     }));
 
-  test("files of others are left alone", () =>
+  test("unrelated files are neither listed nor removed", () =>
     inTempDirectory((directory) => {
       const store = openSnapshotFiles(directory);
       const others = ["notes.txt", "1-2.snapshot", "01-2-3.snapshot", "notes.1.tmp"];
@@ -170,13 +170,13 @@ describe("snapshot files", () => {
       expect(readdirSync(directory).sort()).toEqual([...others].sort());
     }));
 
-  test("a path that is not a directory is an error for the operator", () =>
+  test("a path that is not a directory fails with LOCAL_RESOURCE", () =>
     inTempDirectory((directory) => {
       writeFileSync(join(directory, "file"), "");
       expect(codeOf(() => openSnapshotFiles(join(directory, "file", "snapshots")))).toBe("LOCAL_RESOURCE");
     }));
 
-  test.skipIf(!existsSync("/dev/full"))("a full disk is an error for the operator", () =>
+  test.skipIf(!existsSync("/dev/full"))("a full disk fails with DISK_FAILED", () =>
     inTempDirectory((directory) => {
       const store = openSnapshotFiles(directory);
       symlinkSync("/dev/full", join(directory, "0-1-2.snapshot.1.tmp"));
@@ -196,7 +196,7 @@ function codeOf(run: () => void): string {
   }
 }
 
-describe("P10: a crash of the writer", () => {
+describe("P10: crashes while writing a snapshot", () => {
   const oldImage = imageOf(chunkBytes + 10, 1);
   const newImage = imageOf(3 * chunkBytes + 10, 2);
 
@@ -232,7 +232,7 @@ describe("P10: a crash of the writer", () => {
     expect(store.list()).not.toContain(oldName);
   }
 
-  test("between two calls leaves the old snapshot, then both, then the new one", () =>
+  test("a crash between calls leaves the old snapshot, the new snapshot or both", () =>
     inTempDirectory((parent) => {
       const directory = join(parent, "snapshots");
       const seen: string[] = [];
@@ -242,7 +242,7 @@ describe("P10: a crash of the writer", () => {
       expect(seen.length).toBeGreaterThan(8);
     }));
 
-  test("inside a write or a commit leaves no snapshot that is torn", () =>
+  test("a crash during a write or a commit never leaves a torn snapshot", () =>
     inTempDirectory((parent) => {
       const directory = join(parent, "snapshots");
       const copy = join(parent, "copy");
@@ -259,7 +259,7 @@ describe("P10: a crash of the writer", () => {
       expect(existing(directory, copy)).toEqual(["0-1-2.snapshot", "0-2-2.snapshot"]);
     }));
 
-  test("leaves an unfinished file under which the next life writes again", () =>
+  test("the temporary file left by a crash is reused after a restart", () =>
     inTempDirectory((parent) => {
       const directory = join(parent, "snapshots");
       openSnapshotFiles(directory).create(metaAt(2)).append(newImage);

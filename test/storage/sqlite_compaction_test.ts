@@ -1,4 +1,4 @@
-/** SQLite storage whose log loses its beginning: power cuts at every length of the write, and a file that does not grow for ever. */
+/** Log compaction in SQLite storage: torn writes and bounded file sizes. */
 import { describe, expect, test } from "bun:test";
 import { mkdirSync, statSync, truncateSync } from "node:fs";
 import { join } from "node:path";
@@ -83,7 +83,7 @@ function live(root: string): Life {
 }
 
 describe("SQLite storage: compaction", () => {
-  test("S3: a write that tore at any length leaves the old log and snapshot or the new, never a mix", () =>
+  test("S3: a torn write leaves either the old or the new log and snapshot, never a mix", () =>
     inTempDirectory((root) => {
       const life = live(root);
       expect(stages.map((_, stage) => foundIn(life.copy(stage, `whole${stage}`)))).toEqual([...stages]);
@@ -97,7 +97,7 @@ describe("SQLite storage: compaction", () => {
       }
     }));
 
-  test("P11: damage before the last write is refused, also where the log was compacted since", () =>
+  test("P11: corruption before the last write is rejected, even after a later compaction", () =>
     inTempDirectory((root) => {
       const life = live(root);
       const stage = stages.length - 1;
@@ -109,7 +109,7 @@ describe("SQLite storage: compaction", () => {
       }
     }));
 
-  test("under endless writes the files stay as big as the longest log, and what is compacted is deleted", () =>
+  test("compacted entries are deleted, so file sizes stay bounded under continuous writes", () =>
     inTempDirectory((directory) => {
       const storage = openStorage(directory);
       storage.load(group, threeVoters);

@@ -57,13 +57,13 @@ function live(root: string): Life {
 }
 
 describe("SQLite storage: power cuts", () => {
-  test("P3, P5: between two writes the files hold exactly those before", () =>
+  test("P3, P5: a power cut between writes preserves exactly the completed writes", () =>
     inTempDirectory((root) => {
       const life = live(root);
       expect(stages.map((_, stage) => logIn(life.cut(stage)))).toEqual([...stages]);
     }));
 
-  test("P3, P5, P11: a write that tore at any length leaves the old log or the new, never a mix", () =>
+  test("P3, P5, P11: a torn write leaves either the old or the new log, never a mix", () =>
     inTempDirectory((root) => {
       const life = live(root);
       for (let stage = 1; stage < stages.length; stage++) {
@@ -76,7 +76,7 @@ describe("SQLite storage: power cuts", () => {
       }
     }));
 
-  test("P11: a last write that reached the disk out of order is dropped as a whole", () =>
+  test("P11: a last write that reached the disk out of order is discarded entirely", () =>
     inTempDirectory((root) => {
       const life = live(root);
       const stage = stages.length - 1;
@@ -89,7 +89,7 @@ describe("SQLite storage: power cuts", () => {
       }
     }));
 
-  test("P11: damage before the last write is refused, naming the frame, instead of dropping what follows", () =>
+  test("P11: corruption before the last write fails with an error that names the frame", () =>
     inTempDirectory((root) => {
       const life = live(root);
       const stage = stages.length - 1;
@@ -109,7 +109,7 @@ describe("SQLite storage: power cuts", () => {
       expect(() => openStorage(damaged)).toThrow("frame 0 of raft.db-wal is corrupt");
     }));
 
-  test("P11: what is left in the log from before it was rewound is no damage", () =>
+  test("P11: stale frames from before a write-ahead log reset are not treated as corruption", () =>
     inTempDirectory((root) => {
       const directory = join(root, "live");
       mkdirSync(directory);

@@ -25,59 +25,63 @@ function written(root: string): string {
 
 const wholeLog = "t2 1×20 2×20";
 
-describe("SQLite storage: damage", () => {
+describe("SQLite storage: corruption", () => {
   const payloadOf17 = "(SELECT hex(payload) FROM entries WHERE idx = 17)";
   const damages: readonly (readonly [what: string, sql: string, message: string])[] = [
     [
-      "a bit of a payload",
+      "a flipped bit in a payload",
       `UPDATE entries SET payload = unhex('64' || substr(${payloadOf17}, 3)) WHERE idx = 17`,
       "entry 17 of group 0: checksum mismatch",
     ],
     [
-      "a bit of a large payload",
+      "a flipped bit in a large payload",
       "UPDATE entries SET payload = CAST(substr(payload, 1, 99999) || x'03' AS BLOB) WHERE idx = 30",
       "entry 30 of group 0: checksum mismatch",
     ],
     [
-      "a payload that lost its end",
+      "a truncated payload",
       "UPDATE entries SET payload = substr(payload, 1, 3) WHERE idx = 17",
       "entry 17 of group 0: checksum mismatch",
     ],
     [
-      "a checksum",
+      "a modified checksum",
       "UPDATE entries SET checksum = checksum + 1 WHERE idx = 40",
       "entry 40 of group 0: checksum mismatch",
     ],
-    ["a term", "UPDATE entries SET term = 2 WHERE idx = 17", "entry 17 of group 0: checksum mismatch"],
-    ["a kind", "UPDATE entries SET kind = 'noop' WHERE idx = 1", "entry 1 of group 0: checksum mismatch"],
-    ["a kind that does not exist", "UPDATE entries SET kind = 'other' WHERE idx = 1", "entry 1 of group 0: malformed"],
+    ["a modified entry term", "UPDATE entries SET term = 2 WHERE idx = 17", "entry 17 of group 0: checksum mismatch"],
     [
-      "two entries exchanged",
+      "a modified entry kind",
+      "UPDATE entries SET kind = 'noop' WHERE idx = 1",
+      "entry 1 of group 0: checksum mismatch",
+    ],
+    ["an unknown entry kind", "UPDATE entries SET kind = 'other' WHERE idx = 1", "entry 1 of group 0: malformed"],
+    [
+      "two swapped entries",
       "UPDATE entries SET place = -place, idx = -idx WHERE idx IN (16, 17); UPDATE entries SET place = 33 + place, idx = 33 + idx WHERE idx < 0",
       "entry 16 of group 0: checksum mismatch",
     ],
     [
-      "two places exchanged",
+      "two swapped row keys",
       "UPDATE entries SET place = -place WHERE idx IN (16, 17); UPDATE entries SET place = 33 + place WHERE place < 0",
       "entry 16 of group 0: missing",
     ],
-    ["the first entry missing", "DELETE FROM entries WHERE idx = 1", "entry 1 of group 0: missing"],
-    ["an entry missing", "DELETE FROM entries WHERE idx = 17", "entry 17 of group 0: missing"],
-    ["the last entry missing", "DELETE FROM entries WHERE idx = 40", "entry 40 of group 0: missing"],
-    ["the tail missing", "DELETE FROM entries WHERE idx > 4", "entry 5 of group 0: missing"],
+    ["a missing first entry", "DELETE FROM entries WHERE idx = 1", "entry 1 of group 0: missing"],
+    ["a missing entry in the middle", "DELETE FROM entries WHERE idx = 17", "entry 17 of group 0: missing"],
+    ["a missing last entry", "DELETE FROM entries WHERE idx = 40", "entry 40 of group 0: missing"],
+    ["a missing log tail", "DELETE FROM entries WHERE idx > 4", "entry 5 of group 0: missing"],
     ["a lower stored term", "UPDATE groups SET term = 1", "state of group 0: checksum mismatch"],
-    ["another vote", "UPDATE groups SET vote = 1", "state of group 0: checksum mismatch"],
-    ["a vote gone", "UPDATE groups SET vote = NULL", "state of group 0: checksum mismatch"],
-    ["a boot forgotten", "UPDATE groups SET boot = 0", "state of group 0: checksum mismatch"],
+    ["a modified vote", "UPDATE groups SET vote = 1", "state of group 0: checksum mismatch"],
+    ["a cleared vote", "UPDATE groups SET vote = NULL", "state of group 0: checksum mismatch"],
+    ["a reset boot count", "UPDATE groups SET boot = 0", "state of group 0: checksum mismatch"],
     [
-      "another configuration",
+      "a modified configuration",
       "UPDATE groups SET membership = replace(membership, '3', '4')",
       "state of group 0: checksum mismatch",
     ],
-    ["the state gone", "DELETE FROM groups", "entry 1 of group 0: term 1 is above the stored term 0"],
+    ["a missing group state", "DELETE FROM groups", "entry 1 of group 0: term 1 is above the stored term 0"],
   ];
   for (const [what, sql, message] of damages) {
-    test(`P12: ${what} is refused and named`, () =>
+    test(`P12: loading detects and reports ${what}`, () =>
       inTempDirectory((root) => {
         const directory = written(root);
         runSql(directory, sql);
@@ -96,7 +100,7 @@ describe("SQLite storage: damage", () => {
       }));
   }
 
-  test("P12: damage that comes after the load is found when the entry is read", () =>
+  test("P12: corruption that occurs after loading is detected when the entry is read", () =>
     inTempDirectory((directory) => {
       const payloads = [0xab, 0xcd].map((byte) => new Uint8Array(3_000_000).fill(byte)); // more than SQLite caches
       const first = openStorage(directory);
@@ -113,7 +117,7 @@ describe("SQLite storage: damage", () => {
       storage.close();
     }));
 
-  test("P12: a page of the file that is lost is refused, naming the first entry on it", () =>
+  test("P12: a lost database page fails with an error that names its first entry", () =>
     inTempDirectory((root) => {
       const directory = written(root);
       losePage(directory, "entry 17 of term 1");
@@ -122,7 +126,7 @@ describe("SQLite storage: damage", () => {
       storage.close();
     }));
 
-  test("P12: before entries leave the write-ahead log, a row vouches for their number", () =>
+  test("P12: the last index is recorded before a checkpoint, so a lost tail is detected", () =>
     inTempDirectory((root) => {
       const { storage, cutOff } = live(root);
       const writer = new Writer(storage);
@@ -136,7 +140,7 @@ describe("SQLite storage: damage", () => {
       expect(() => logIn(cut)).toThrow("entry 11 of group 0: missing");
     }));
 
-  test("P12: a table that lost its newest entries is refused, whenever its pages left the write-ahead log", () =>
+  test("P12: the loss of the newest entries from a checkpointed page is detected", () =>
     inTempDirectory((root) => {
       const { storage, cutOff } = live(root);
       const writer = new Writer(storage);
@@ -156,7 +160,7 @@ describe("SQLite storage: damage", () => {
       expect(() => logIn(cut)).toThrow("entry 32 of group 0: missing");
     }));
 
-  test("P12: before entries leave the write-ahead log, a row vouches for those of groups, too, that have written nothing since", () =>
+  test("P12: the last index of an idle group is also recorded before a checkpoint", () =>
     inTempDirectory((root) => {
       const [quiet, busy] = [group, 1];
       const { storage, cutOff } = live(root, [quiet, busy]);
@@ -173,7 +177,7 @@ describe("SQLite storage: damage", () => {
       expect(() => logIn(cut)).toThrow("entry 5 of group 0: missing");
     }));
 
-  test("P12: a last page that is lost is refused, though no row knows of what was on it", () =>
+  test("P12: a lost last page is detected even if the recorded last index does not cover it", () =>
     inTempDirectory((root) => {
       const { storage, cutOff } = live(root);
       const writer = new Writer(storage);
@@ -187,7 +191,7 @@ describe("SQLite storage: damage", () => {
       expect(() => logIn(cut)).toThrow("malformed");
     }));
 
-  test("P12: whatever bit of the file rots, the log is refused or whole", () =>
+  test("P12: after a random bit flip in the database, the log is either intact or rejected", () =>
     inTempDirectory((root) => {
       const directory = written(root);
       const bytes = statSync(join(directory, databaseName)).size;

@@ -57,7 +57,7 @@ test("closing after a failed sync keeps the write-ahead log, even if the close i
     expect(again.lastIndex).toBe(12);
   }));
 
-test("shrinking returns the space of compacted entries", () =>
+test("shrinking reclaims the disk space of compacted entries", () =>
   inTempDirectory((directory) => {
     const { storage, writer } = filled(directory);
     const place = { index: 11, term: 1 };

@@ -18,8 +18,8 @@ storageConformance("SQLite storage", sqliteWorld);
 groupsConformance("SQLite storage", sqliteWorld);
 compactionConformance("SQLite storage", sqliteWorld);
 
-describe("SQLite storage: the file", () => {
-  test("P9: every pragma that durability rests on is in force", () =>
+describe("SQLite storage: the database file", () => {
+  test("P9: every pragma required for durability is set", () =>
     inTempDirectory((directory) => {
       for (const life of ["new", "again"]) {
         const database = openDatabase({ runtime: { openSqlite }, directory });
@@ -40,7 +40,7 @@ describe("SQLite storage: the file", () => {
       }
     }));
 
-  test("a file with other pages, of somebody else or of a newer format is refused", () =>
+  test("a database with another page size, a foreign schema or a newer format is rejected", () =>
     inTempDirectory((directory) => {
       runSql(directory, "PRAGMA page_size = 4096; CREATE TABLE t (x)");
       expect(() => openStorage(directory)).toThrow("raft.db has page_size 4096, not 16384");
@@ -52,7 +52,7 @@ describe("SQLite storage: the file", () => {
       expect(() => openStorage(directory)).toThrow("raft.db has format 4, but this proa supports only 3");
     }));
 
-  test("a file of the layout before is taken over, with all that is in it and all that was cut off", () =>
+  test("a database in the previous format is migrated, preserving its entries and truncations", () =>
     inTempDirectory((directory) => {
       const storage = openStorage(directory);
       const groups = [0, 1, 511];
@@ -80,7 +80,7 @@ describe("SQLite storage: the file", () => {
       database.close();
     }));
 
-  test("what one group deletes, at either end of its log, is none of another's", () =>
+  test("truncating and compacting one group's log does not affect other groups", () =>
     inTempDirectory((directory) => {
       const storage = openStorage(directory);
       const groups = [0, 1, 2];
@@ -128,7 +128,7 @@ describe("SQLite storage: the file", () => {
       database.close();
     }));
 
-  test("nobody else may open the directory or the database", () =>
+  test("the directory and the database are locked exclusively", () =>
     inTempDirectory((directory) => {
       const storage = openStorage(directory);
       expect(() => openStorage(directory)).toThrow(`Cannot open ${directory}: another process holds it`);

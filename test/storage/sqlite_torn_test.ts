@@ -100,22 +100,22 @@ function tormented(
 
 const seeds = 4;
 
-describe("SQLite storage: power cuts that tear any block", () => {
-  test("P11: a store that loses its power again and again keeps all that was acknowledged, and opens", async () => {
+describe("SQLite storage: power cuts with torn blocks", () => {
+  test("P11: the storage reopens with all acknowledged writes after repeated power cuts", async () => {
     for (let seed = 1; seed <= seeds; seed++)
       await inTempDirectory((root) => {
         tormented(root, seededRandom(seed), 6);
       });
   });
 
-  test("P11: a store that syncs apart from its writes keeps as much", async () => {
+  test("P11: group commit storage also keeps all acknowledged writes after repeated power cuts", async () => {
     for (let seed = 1; seed <= seeds; seed++)
       await inTempDirectory((root) => {
         tormented(root, seededRandom(100 + seed), 6, openGroupCommit);
       });
   });
 
-  test("P11: rot before the last write is found behind the remains of torn writes, too", () =>
+  test("P11: corruption before the last write is detected despite leftovers of a torn write", () =>
     inTempDirectory((root) => {
       const directory = join(root, "live");
       mkdirSync(directory);

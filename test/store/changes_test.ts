@@ -1,4 +1,4 @@
-/** What watches read: every change once and in order, however it is cut into portions, filtered or compacted. */
+/** The change feed for watches: every change once and in order, across pagination, filters and compaction. */
 import { expect, test } from "bun:test";
 import { ByteWriter } from "../../src/lib/byte_writer.ts";
 import { seededRandom } from "../../src/lib/random.ts";
@@ -35,7 +35,7 @@ function changesFrom(store: Store, revision: number, query: Omit<ChangesQuery, "
   return found;
 }
 
-test("random histories read from any revision, whole and filtered, are what was done", () => {
+test("changes read from any revision match a random history, with and without filters", () => {
   for (let seed = 1; seed <= 20; seed++) {
     const random = seededRandom(seed);
     const store = new Store();
@@ -85,7 +85,7 @@ test("random histories read from any revision, whole and filtered, are what was 
   }
 });
 
-test("a revision that is too large for an answer is cut, and goes on where it was cut", () => {
+test("a revision too large for one response is split and resumes at the right change", () => {
   const store = new Store();
   const large = new Uint8Array(400 * 1024);
   const keys = ["a", "b", "c", "d", "e"];
@@ -105,7 +105,7 @@ test("a revision that is too large for an answer is cut, and goes on where it wa
   expect(count).toBe(6);
 });
 
-test("what finds nothing in a long history still ends soon, and says how far it looked", () => {
+test("a query without matches scans a bounded part of the history and reports its progress", () => {
   const store = new Store();
   apply(store, ...Array.from({ length: 25_000 }, (_, i): TestCommand => put(`k${i % 7}`, "v")));
   const places: number[] = [];
@@ -118,7 +118,7 @@ test("what finds nothing in a long history still ends soon, and says how far it 
   expect(places).toEqual([10_002, 20_002, 25_002]);
 });
 
-test("the future is waited for, and what is compacted is refused", () => {
+test("a future revision returns no changes, and a compacted revision is rejected", () => {
   const store = new Store();
   apply(store, put("a", "1"), put("a", "2"), put("a", "3"), del("a"));
   expect(ask(store, { ...everything, from: { revision: 9, skip: 0 } })).toEqual({

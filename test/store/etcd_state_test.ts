@@ -40,7 +40,7 @@ test("the mapping of 64-bit lease IDs is stable", () => {
   expect(storedLeaseId(2 ** 52 - 1)).toEqual({ id: 2 ** 52 - 1, alias: 0n });
 });
 
-test("an alias survives images and its lease, until the history no longer refers to it", () => {
+test("a lease alias survives restores and revocation until its history is compacted", () => {
   let store = new Store();
   apply(store, grant, { ...put("a", "1"), lease: id });
   store = reopened(store);
@@ -53,7 +53,7 @@ test("an alias survives images and its lease, until the history no longer refers
   expect(aliasIn(store)).toBe(0n);
 });
 
-test("the alias of a lease that never had a key ends with the lease", () => {
+test("the alias of a lease that never had a key is removed with the lease", () => {
   const store = new Store();
   apply(store, grant, revoke);
   expect(aliasIn(store)).toBe(0n);

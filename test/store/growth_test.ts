@@ -1,4 +1,4 @@
-/** What commands would add to the keys: the same as they add once they are applied. */
+/** The growth estimate for commands equals the actual growth of the store after they are applied. */
 import { expect, test } from "bun:test";
 import { Store } from "../../src/store/mod.ts";
 import { seededRandom } from "../../src/lib/random.ts";
@@ -29,18 +29,18 @@ const growthOf = (store: Store, commands: readonly TestCommand[]): number =>
 const id = { born: 0, session: "s", seq: 1 };
 
 const cases: readonly (readonly [string, number, readonly TestCommand[]])[] = [
-  ["a new key, with its name", 5, [put("new", "12")]],
-  ["another value, less what it replaces", 2, [put("a", "12345")]],
-  ["a shorter value", -2, [put("a", "1")]],
-  ["one key again and again", 2, [put("a", "1"), put("a", "1234567"), put("a", "12345")]],
-  ["a key that makes room for another", 0, [del("a"), put("b", "123")]],
-  ["deletes of what does not exist", 0, [del("none"), delRange("x", "y")]],
-  ["a range, with what was put into it just now", -7, [put("p/3", "1"), delRange("p/", "p0")]],
-  ["all keys", -12, [put("c", "1"), delRange("", null)]],
-  ["a transaction", 3, [txn([delRange("p/", "p0"), put("q", "123456789")])]],
-  ["what follows a transaction", 0, [txn([put("a", "12345")]), put("a", "123")]],
-  ["a request with an id", 3, [{ kind: "once", id, commands: [put("c", "12")] }]],
-  ["settings", 0, [{ kind: "set", settings: { history_revisions: 5 } }]],
+  ["a new key adds the size of its key and value", 5, [put("new", "12")]],
+  ["a longer value adds the size difference", 2, [put("a", "12345")]],
+  ["a shorter value gives negative growth", -2, [put("a", "1")]],
+  ["repeated puts of a key count only the last value", 2, [put("a", "1"), put("a", "1234567"), put("a", "12345")]],
+  ["a delete offsets a put of the same size", 0, [del("a"), put("b", "123")]],
+  ["deletes of missing keys count as zero", 0, [del("none"), delRange("x", "y")]],
+  ["a range delete includes keys put earlier in the batch", -7, [put("p/3", "1"), delRange("p/", "p0")]],
+  ["deleting all keys subtracts the whole data size", -12, [put("c", "1"), delRange("", null)]],
+  ["a transaction counts the net growth of its operations", 3, [txn([delRange("p/", "p0"), put("q", "123456789")])]],
+  ["a put after a transaction accounts for the transaction's writes", 0, [txn([put("a", "12345")]), put("a", "123")]],
+  ["a request with an id counts its nested commands", 3, [{ kind: "once", id, commands: [put("c", "12")] }]],
+  ["a settings change counts as zero", 0, [{ kind: "set", settings: { history_revisions: 5 } }]],
 ];
 
 const filled = (): Store => {
@@ -60,7 +60,7 @@ for (const [name, growth, commands] of cases) {
   });
 }
 
-test("of a transaction the branch that adds more counts, and a request that was answered adds nothing", () => {
+test("the estimate uses a transaction's larger branch and ignores a duplicate request", () => {
   const store = filled();
   const branches = [[put("b", "1")], [put("b", "12345")]] as const;
   expect(growthOf(store, [txn(...branches), put("b", bytes("12345"))])).toBe(6);
@@ -85,7 +85,7 @@ function largerBranch(store: Store, command: TestCommand): readonly TestCommand[
   return [sizeAfter(then) >= sizeAfter(otherwise) ? then : otherwise];
 }
 
-test("the estimate equals the growth for random batches", () => {
+test("the estimate equals the actual growth for random batches", () => {
   const random = seededRandom(1);
   const key = (): string => `${random.integer(10, 30)}`;
   const operation = () => {
@@ -119,13 +119,13 @@ const batches: Readonly<Record<string, (size: number) => readonly TestCommand[]>
 };
 
 for (const [name, batch] of Object.entries(batches))
-  test(`the estimate for ${name} is linear and takes small steps`, () => {
+  test(`the estimate for ${name} takes linear time in bounded steps`, () => {
     const [small, large] = [costOf(new Store(), batch(200)), costOf(new Store(), batch(800))];
     expect(large.total).toBeLessThan(4.5 * small.total);
     expect(large.step).toBeLessThan(300);
   });
 
-test("a small write counts only as many keys of a deleted range as it needs", () => {
+test("the estimate for a small write scans only as much of a deleted range as needed", () => {
   const store = new Store();
   apply(store, ...times(2000, (at) => put(`k${at}`, "value")));
   const commands = [delRange("k", "l"), put("new", "value")];

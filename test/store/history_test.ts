@@ -1,4 +1,4 @@
-/** Old revisions: what they show, how far they reach back, and that they take no more memory than they may. */
+/** Old revisions: historical reads, compaction and retention limits. */
 import { expect, test } from "bun:test";
 import { Store } from "../../src/store/mod.ts";
 import { defaultSettings } from "../../src/wire/mod.ts";
@@ -15,7 +15,7 @@ function sampleStore(): Store {
   return store;
 }
 
-test("a key is read as it was at any revision", () => {
+test("a get at a past revision returns the key's state at that revision", () => {
   const store = sampleStore();
   const values = [1, 2, 3, 4, 5, 6].map((revision) => textOf(get(store, "a", revision)));
   expect(values).toEqual([null, "1", "1", "2", null, "3"]);
@@ -24,7 +24,7 @@ test("a key is read as it was at any revision", () => {
   expect(get(store, "a", 6).state).toMatchObject({ createRevision: 6, modRevision: 6, version: 1 });
 });
 
-test("a range is read as it was, with keys that are gone and without those that came later", () => {
+test("a range at a past revision includes keys deleted since and excludes keys created since", () => {
   const store = new Store();
   apply(store, put("b", "1"), put("d", "1"), put("f", "1"));
   apply(store, delRange("c", "e"), put("a", "1"), put("e", "1"), del("b"));
@@ -34,7 +34,7 @@ test("a range is read as it was, with keys that are gone and without those that 
   expect(range(store, { revision: 4, limit: 2 }).more).toBe(true);
 });
 
-test("a history is the newest first, with tombstones, in pages", () => {
+test("a key's history is paginated, newest first, and includes tombstones", () => {
   const store = sampleStore();
   const versions = (options = {}): string[] =>
     history(store, "a", options).versions.map(({ modRevision, version }) => `${modRevision}/${version}`);
@@ -45,7 +45,7 @@ test("a history is the newest first, with tombstones, in pages", () => {
   expect(history(store, "nothing").versions).toEqual([]);
 });
 
-test("what is compacted cannot be read, and the error names the revision; what is left can", () => {
+test("reading a compacted revision fails with COMPACTED, and later revisions stay readable", () => {
   const store = sampleStore();
   applyOne(store, compact(4));
   const error = thrown(() => get(store, "a", 3));
@@ -59,7 +59,7 @@ test("what is compacted cannot be read, and the error names the revision; what i
   expect(history(store, "a").compactedRevision).toBe(4);
 });
 
-test("compaction never goes back, nor beyond the newest revision, and is no change of a key", () => {
+test("compaction is monotonic, stops at the current revision and creates no revision", () => {
   const store = sampleStore();
   expect(applyOne(store, compact(1000))).toEqual({ status: "ok", revision: 6, modRevision: 0, changed: 0 });
   applyOne(store, compact(2));
@@ -75,7 +75,7 @@ function compactWhenDue(store: Store): void {
   expect(store.compactionDue).toBe(null);
 }
 
-test("the number of revisions stays within a tenth of its setting", () => {
+test("the number of retained revisions stays within 10% of history_revisions", () => {
   const store = new Store();
   applyOne(store, { kind: "set", settings: { history_revisions: 100 } });
   for (let i = 0; i < 1000; i++) {
@@ -87,7 +87,7 @@ test("the number of revisions stays within a tenth of its setting", () => {
   expect(thrown(() => get(store, "k0", store.revision - 111))).toMatchObject({ code: "COMPACTED" });
 });
 
-test("old values take no more than the bytes that they may, however few revisions they are", () => {
+test("old values are limited by history_bytes, regardless of the number of revisions", () => {
   const store = new Store();
   applyOne(store, { kind: "set", settings: { history_bytes: 1024 * 1024 } });
   for (let i = 0; i < 100; i++) {
@@ -103,7 +103,7 @@ test("old values take no more than the bytes that they may, however few revision
   expect(history(store, "large").versions.length).toBeLessThan(26);
 });
 
-test("settings outlive an image, and default to what a new cluster has", () => {
+test("settings survive an image restore and are part of the state hash", () => {
   const store = new Store();
   const empty = store.stateHash();
   applyOne(store, { kind: "set", settings: { history_revisions: 7 } });

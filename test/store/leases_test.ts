@@ -1,4 +1,4 @@
-/** Leases in the store: which keys are attached, what ends them, and that none of it depends on a clock (rule C5). */
+/** Leases in the store: attached keys, revocation and expiry, all independent of the clock (rule C5). */
 import { describe, expect, test } from "bun:test";
 import { type LeaseListener, Store } from "../../src/store/mod.ts";
 import { Leases } from "../../src/store/leases.ts";
@@ -52,7 +52,7 @@ function reopenedWithLeases(store: Store): Store {
 }
 
 describe("a lease", () => {
-  test("has the id that is asked for, or one that the store never chose before", () => {
+  test("gets the requested id, or a generated id that is never reused", () => {
     const store = new Store();
     const ids = apply(store, grant(), grant(3), grant(), grant(), lease({ kind: "revoke", id: 5 }), grant());
     expect(ids.filter(({ body }) => body?.length === 16).map((result) => readGranted(result).id)).toEqual([
@@ -63,7 +63,7 @@ describe("a lease", () => {
     expect(store.revision).toBe(1); // no key has changed
   });
 
-  test("takes its keys with it in one revision, in their order, each with one change", () => {
+  test("deletes all attached keys in one revision when revoked", () => {
     const store = new Store();
     apply(store, grant(7), under(7, "b"), put("other", "x"), under(7, "a"), under(7, "c"));
     expect(leaseOf(store, 7).keys.map(String)).toEqual(["97", "98", "99"]);
@@ -77,13 +77,13 @@ describe("a lease", () => {
     expect(brief(applyOne(store, lease({ kind: "revoke", id: 7 })))).toBe("leaseNotFound 6 0");
   });
 
-  test("without keys ends without a revision", () => {
+  test("creates no revision when revoked without keys", () => {
     const store = new Store();
     apply(store, grant(7));
     expect(brief(applyOne(store, lease({ kind: "revoke", id: 7 })))).toBe("ok 1 0");
   });
 
-  test("is left by a key that is put without it, put under another, or deleted", () => {
+  test("detaches a key that is deleted, put without a lease or put with another lease", () => {
     const store = new Store();
     apply(store, grant(7), grant(8), under(7, "a"), under(7, "b"), under(7, "c"), under(7, "d"));
     expect(get(store, "a").state?.lease).toBe(7);
@@ -96,7 +96,7 @@ describe("a lease", () => {
     expect(store.keyCount).toBe(0);
   });
 
-  test("that is missing refuses a put, alone and in a transaction, which then changes nothing", () => {
+  test("must exist, or the put or transaction that names it fails without changes", () => {
     const store = new Store();
     apply(store, put("a", "v"));
     expect(brief(applyOne(store, under(9, "a")))).toBe("leaseNotFound 2 0");
@@ -108,7 +108,7 @@ describe("a lease", () => {
     expect(brief(applyOne(store, { kind: "txn", compare: [], then: [put("b", "v")], else: then }))).toBe("ok 3 1");
   });
 
-  test("is compared in a transaction, and put in it", () => {
+  test("can be compared and attached in a transaction", () => {
     const store = new Store();
     apply(store, grant(7), under(7, "a"));
     const ifLease = (operand: number): TestTxn => {
@@ -122,7 +122,7 @@ describe("a lease", () => {
     expect(keysOf(range(store))).toEqual(["no"]);
   });
 
-  test("has old versions of its keys in the history, under its name", () => {
+  test("is recorded in the old versions of its keys", () => {
     const store = new Store();
     apply(store, grant(7), under(7, "a"), put("a", "w"), lease({ kind: "revoke", id: 7 }));
     expect(get(store, "a", 2).state?.lease).toBe(7);
@@ -134,11 +134,11 @@ describe("a lease", () => {
   });
 });
 
-describe("the end of a time", () => {
+describe("lease expiry", () => {
   const renew = lease({ kind: "renew", id: 7 });
   const expire = (renewal: number): TestCommand => lease({ kind: "expire", id: 7, renewal });
 
-  test("is void where the lease was renewed before it in the log", () => {
+  test("is ignored if a renewal precedes it in the log", () => {
     const store = new Store();
     const granted: LeaseCommand = { kind: "expire", id: 7, renewal: 1 };
     apply(store, grant(7), under(7, "a"));
@@ -149,14 +149,14 @@ describe("the end of a time", () => {
     expect(brief(applyOne(store, renew))).toBe("leaseNotFound 3 0");
   });
 
-  test("of a lease is not that of another with its id", () => {
+  test("does not affect a later lease with the same id", () => {
     const store = new Store();
     apply(store, grant(7), lease({ kind: "revoke", id: 7 }), grant(7), under(7, "a"));
     expect(applyOne(store, expire(1)).status).toBe("leaseNotFound");
     expect(applyOne(store, expire(2)).status).toBe("ok");
   });
 
-  test("comes nearer by a checkpoint, and further away by a renewal alone", () => {
+  test("is brought forward by a checkpoint and postponed only by a renewal", () => {
     const store = new Store();
     const left = (): number => leaseOf(store, 7).lease?.remainingMs ?? 0;
     const checkpoint = (renewal: number, remainingMs: number): TestCommand =>
@@ -180,10 +180,10 @@ describe("the end of a time", () => {
   });
 });
 
-describe("a lease that is granted with a put", () => {
+describe("a lease granted by a put with a TTL", () => {
   const withTtl = (key: string): TestPut => ({ ...put(key, "v"), ttlMs: 5000 });
 
-  test("ends with its last key, not before and not without being told", () => {
+  test("ends when its last key is detached or an expire command is applied", () => {
     const store = new Store();
     const granted = readGranted(applyOne(store, withTtl("a")));
     expect(granted).toEqual({ id: 1, ttlMs: 5000 });
@@ -198,14 +198,14 @@ describe("a lease that is granted with a put", () => {
     expect(brief(applyOne(store, lease({ kind: "expire", id: 3, renewal: 3 })))).toBe("ok 8 1");
   });
 
-  test("is not granted where the condition of the put does not hold", () => {
+  test("is not granted if the put's condition fails", () => {
     const store = new Store();
     apply(store, put("a", "v"));
     expect(applyOne(store, { ...withTtl("a"), ifRevision: 0 }).status).toBe("preconditionFailed");
     expect(idsOf(store)).toEqual([]);
   });
 
-  test("outlives a transaction that moves it from one key to another", () => {
+  test("survives a transaction that moves it from one key to another", () => {
     const store = new Store();
     applyOne(store, withTtl("a"));
     apply(store, { kind: "txn", compare: [], then: [{ kind: "delete", key: "a" }, under(1, "b")], else: [] });
@@ -214,7 +214,7 @@ describe("a lease that is granted with a put", () => {
   });
 });
 
-test("a command about a lease takes effect once under its id", () => {
+test("a lease command with a request id takes effect only once", () => {
   const store = new Store();
   const id = { born: 0, session: "s", seq: 1 };
   const request: TestCommand = {
@@ -228,7 +228,7 @@ test("a command about a lease takes effect once under its id", () => {
   expect(idsOf(store)).toEqual([1, 2]);
 });
 
-test("an image holds leases and the keys attached to them; a listener is told of all events, also after an image", () => {
+test("an image preserves leases and their keys, and listeners receive all events after a restore", () => {
   const heard: string[] = [];
   const listener: LeaseListener = {
     onBegun: ({ id, remainingMs }) => void heard.push(`begun ${id} ${remainingMs}`),
@@ -257,7 +257,7 @@ test("an image holds leases and the keys attached to them; a listener is told of
   expect(copy.keyCount).toBe(0);
 });
 
-test("leases are listed page by page in the order of their grants, whatever is renewed or ends meanwhile", () => {
+test("leases are paginated in grant order, even with concurrent renewals and revocations", () => {
   const store = new Store();
   apply(store, ...Array.from({ length: 25 }, (_, at) => grant(100 - at)));
   const seen: number[] = [];
@@ -271,7 +271,7 @@ test("leases are listed page by page in the order of their grants, whatever is r
   expect(seen).toEqual(Array.from({ length: 25 }, (_, at) => 100 - at));
 });
 
-test("there is a limit of leases, and it costs nothing but the grant", () => {
+test("a grant above the lease limit is rejected until another lease ends", () => {
   const leases = new Leases(2);
   const grants = [1, 2, 3].map((id) => leases.grant({ id, ttlMs: 1000, bound: false }));
   expect(grants.map((granted) => (typeof granted === "string" ? granted : granted.id))).toEqual([
@@ -283,7 +283,7 @@ test("there is a limit of leases, and it costs nothing but the grant", () => {
   expect(typeof leases.grant({ id: 0, ttlMs: 1000, bound: false })).toBe("object");
 });
 
-test("many keys on one lease go at the cost of each alone", () => {
+test("expiring a lease with thousands of keys deletes all of the keys", () => {
   const store = new Store();
   applyOne(store, grant(7));
   const count = 5000;

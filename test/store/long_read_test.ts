@@ -70,9 +70,9 @@ function pageOf({ items, more }: RangeAnswer): Omit<RangeAnswer, "revision"> {
   return { items, more };
 }
 
-describe("a listing at an old revision in several calls", () => {
+describe("a sliced listing at an old revision", () => {
   for (const seed of [1, 2, 3, 4]) {
-    test(`shows that revision while commands go on (seed ${seed})`, () => {
+    test(`returns that revision despite concurrent writes (seed ${seed})`, () => {
       const random = seededRandom(seed);
       const store = new Store();
       change(store, random);
@@ -95,7 +95,7 @@ describe("a listing at an old revision in several calls", () => {
     });
   }
 
-  test("comes with the other answers of its request, all from one state", () => {
+  test("reads the same state as the other queries of its request", () => {
     const store = new Store();
     apply(store, put("old", "1"));
     apply(store, ...Array.from({ length: 50 }, (_, at) => put(`k${at}`, "")));
@@ -112,7 +112,7 @@ describe("a listing at an old revision in several calls", () => {
     expect(first.revision).toBe(revision);
   });
 
-  test("says so when its revision is compacted meanwhile", () => {
+  test("fails with COMPACTED if its revision is compacted during the read", () => {
     const store = new Store();
     apply(store, put("old", "1"));
     apply(store, ...Array.from({ length: 50 }, (_, at) => put(`k${at}`, "")));
@@ -120,7 +120,7 @@ describe("a listing at an old revision in several calls", () => {
     expect(thrown(() => readRangeAnswer(answers))).toMatchObject({ code: "COMPACTED" });
   });
 
-  test("begins anew when a snapshot takes the place of the store", () => {
+  test("restarts when the store is restored from a snapshot", () => {
     const store = new Store();
     apply(store, ...Array.from({ length: 30 }, (_, at) => put(`a${at}`, "1")));
     const { revision } = store;
@@ -140,7 +140,7 @@ describe("a listing at an old revision in several calls", () => {
     expect(pageOf(readRangeAnswer(answers))).toEqual(pageOf(expected));
   });
 
-  test("goes on while a heavy command is applied", () => {
+  test("continues while a large command is being applied", () => {
     const random = seededRandom(9);
     const store = new Store();
     change(store, random);
@@ -168,7 +168,7 @@ const expensive: Readonly<Record<string, (writer: ByteWriter, revision: number) 
 };
 
 for (const [name, write] of Object.entries(expensive))
-  test(`a request with many ${name} is served in slices from one state`, () => {
+  test(`a request with many ${name} is served in slices from a consistent state`, () => {
     const store = new Store();
     apply(store, ...Array.from({ length: 300 }, (_, at) => put(`k${at}`, "")));
     const { revision } = store;
@@ -184,7 +184,7 @@ for (const [name, write] of Object.entries(expensive))
     expect(Buffer.compare(answers.bytes(answers.remaining), expected.bytes(expected.remaining))).toBe(0);
   });
 
-test("a listing ends even if every revision is compacted at once", () => {
+test("a listing completes even if every revision is compacted immediately", () => {
   const store = new Store();
   apply(store, ...Array.from({ length: 50 }, (_, at) => put(`k${at}`, "")));
   const { answers } = readInCalls(store, listing({ revision: null }), 10, () =>

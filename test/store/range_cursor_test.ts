@@ -34,7 +34,7 @@ function next(cursor: RangeCursor): string | undefined {
   return item;
 }
 
-test("a count equals the length of the listing at current and older revisions, also after a restore", () => {
+test("a count matches the listing at current and older revisions, including after a restore", () => {
   const random = seededRandom(1);
   let store = new Store();
   change(store, random, { keys: 3000, commands: 2000 });
@@ -49,7 +49,7 @@ test("a count equals the length of the listing at current and older revisions, a
   }
 });
 
-test("a count needs one query for more keys than a scan may visit, also during a sliced delete", () => {
+test("a count above the scan limit completes in one query, even during a sliced delete", () => {
   const store = new Store();
   const total = countedKeysMax + 1000;
   for (let first = 0; first < total; first += 1000)

@@ -1,4 +1,4 @@
-/** Requests of many queries: answered as if each came alone. */
+/** Requests with multiple queries return the same responses as the individual queries. */
 import { describe, expect, test } from "bun:test";
 import { ByteWriter } from "../../src/lib/byte_writer.ts";
 import { type Random, seededRandom } from "../../src/lib/random.ts";
@@ -55,9 +55,9 @@ function answersOf(store: Store, queries: Uint8Array): Uint8Array {
   return answers.take();
 }
 
-describe("a request of many queries", () => {
+describe("a request with multiple queries", () => {
   for (const seed of [1, 2, 3, 4, 5, 6, 7, 8]) {
-    test(`has the answers that they have alone (seed ${seed})`, () => {
+    test(`returns the same responses as the individual queries (seed ${seed})`, () => {
       const random = seededRandom(seed);
       const store = storeOf(random, 20);
       for (const count of [1, 31, 32, 33, 64, 65, 200]) {
@@ -68,7 +68,7 @@ describe("a request of many queries", () => {
     });
   }
 
-  test("ends where its answers become too large, with little more than the limit", () => {
+  test("stops with tooLarge soon after the responses exceed the size limit", () => {
     const store = storeOf(seededRandom(1), 1000);
     const gets = new ByteWriter();
     for (let number = 0; number < 100; number++) writeGet(gets, keyOf(number));
@@ -81,7 +81,7 @@ describe("a request of many queries", () => {
     expect(store.read(queries, new ByteWriter(), { clock, answersBytesMax: all - 1 })).toBe("tooLarge");
   });
 
-  test("ends at a query about time on a node without a clock", () => {
+  test("stops with needsClock at a lease query if no clock is available", () => {
     const store = storeOf(seededRandom(1), 10);
     for (const ask of [
       (writer: ByteWriter) => writeLeaseQuery(writer, { id: 1, start: bytes(""), limit: 1 }),

@@ -36,7 +36,7 @@ test("a failed condition rejects all changes of the command", () => {
   expect([store.records.get("a"), store.revision, store.keyCount]).toEqual([null, 1, 0]);
 });
 
-test("records are part of the state hash and survive an image", () => {
+test("records are part of the state hash and survive an image restore", () => {
   const [store, other, copy] = [new Store(), new Store(), new Store()];
   change(store, { name: "z/é", value: "1" }, { name: "a", value: "" });
   change(other, { name: "z/é", value: "2" }, { name: "a", value: "" });
@@ -47,7 +47,7 @@ test("records are part of the state hash and survive an image", () => {
   expect(copy.records.list("")).toEqual(store.records.list(""));
 });
 
-test("the size of one record and of all records is limited", () => {
+test("the size of each record and the total size of all records are limited", () => {
   const store = new Store();
   expect(() => change(store, { name: "a", value: "é".repeat(40_000) })).toThrow("larger than");
   const many = Array.from({ length: 20 }, (_, i) => ({ name: String(i), value: "x".repeat(60_000) }));

@@ -1,4 +1,4 @@
-/** Users and roles in the store: what an entry does that was checked by rules which no longer hold, and what an image keeps. */
+/** Users and roles in the store: entries authorized at a stale auth revision, and the access policy in images. */
 import { describe, expect, test } from "bun:test";
 import { Rules } from "../../src/auth/rules.ts";
 import { Store } from "../../src/store/mod.ts";
@@ -72,8 +72,8 @@ function storeWithUsers(): Store {
 
 const statuses = (results: readonly CommandResult[]): readonly string[] => results.map(({ status }) => status);
 
-describe("an entry that was checked by other rules", () => {
-  test("changes nothing, whatever it holds", () => {
+describe("an entry authorized at a stale auth revision", () => {
+  test("is rejected for every kind of client command", () => {
     const store = storeWithUsers();
     const { stamp } = store.rules;
     expect(statuses(apply(store, stamp, put("app/a")))).toEqual(["ok"]);
@@ -96,13 +96,13 @@ describe("an entry that was checked by other rules", () => {
     expect(get(store, "app/d")).not.toBeNull();
   });
 
-  test("is one from the command on that changes the rules in it", () => {
+  test("is rejected from the point at which it changes the access policy itself", () => {
     const store = storeWithUsers();
     const results = apply(store, store.rules.stamp, put("a"), change({ kind: "deleteUser", name: "ada" }), put("b"));
     expect(statuses(results)).toEqual(["ok", "ok", "rulesChanged"]);
   });
 
-  test("still does what the leader does of its own accord", () => {
+  test("still applies the leader's compactions and lease expiries", () => {
     const store = storeWithUsers();
     apply(store, store.rules.stamp, put("app/a"), put("app/a"));
     const { stamp } = store.rules;
@@ -113,7 +113,7 @@ describe("an entry that was checked by other rules", () => {
     expect([granted?.status, ...statuses(results), results[1]?.changed]).toEqual(["ok", "ok", "ok", 1]);
   });
 
-  test("counts for everything once rules are not enforced", () => {
+  test("is applied normally once authentication is disabled", () => {
     const store = storeWithUsers();
     const { stamp } = store.rules;
     apply(store, stamp, change({ kind: "disable" }));
@@ -122,7 +122,7 @@ describe("an entry that was checked by other rules", () => {
   });
 });
 
-test("a lease ends and is renewed by a user that may write its keys, as they are then", () => {
+test("lease revocation and renewal check the user's permissions at apply time", () => {
   const store = storeWithUsers();
   const { stamp } = store.rules;
   apply(store, stamp, (writer) => writeLease(writer, { kind: "grant", id: 7, ttlMs: 1000 }), put("app/a", 7));
@@ -148,7 +148,7 @@ test("a lease ends and is renewed by a user that may write its keys, as they are
   expect(apply(store, stamp, revoke)[0]).toMatchObject({ status: "ok", changed: 1 });
 });
 
-test("an image keeps users and roles, and one without them is as it was", () => {
+test("an image preserves users and roles, and keeps the old format if there are none", () => {
   const store = storeWithUsers();
   apply(store, store.rules.stamp, put("app/a"));
   const copy = new Store();
@@ -161,7 +161,7 @@ test("an image keeps users and roles, and one without them is as it was", () => 
   expect([...(header ?? [])].slice(4)).toEqual([0, 0, 0, 2]);
 });
 
-test("rules are the same whatever the order of their changes", () => {
+test("the encoded access policy does not depend on the order of changes", () => {
   const after = (changes: readonly RulesChange[]): Rules => {
     const rules = Rules.none.after(changes);
     if (!(rules instanceof Rules)) throw new Error(rules.reason);

@@ -18,7 +18,7 @@ function once(seq: number, commands: readonly TestCommand[], session = "s", born
   return { kind: "once", id: { session, born, seq }, commands };
 }
 
-test("a repeated request is answered as it was, and changes nothing, also after a restart from an image (rule C1)", () => {
+test("a duplicate request returns the original result without effect, even after a restore (rule C1)", () => {
   let store = new Store();
   const request = once(1, [put("k", "1"), put("k", "2", 999), put("k", "3")]);
   const first = onceResults(applyOne(store, request));
@@ -39,7 +39,7 @@ test("a repeated request is answered as it was, and changes nothing, also after 
   expect(onceResults(applyOne(store, once(1, [put("k", "6")], "t")))).toMatchObject([{ status: "ok", revision: 6 }]);
 });
 
-test("an answer is forgotten by the settings alone, and its request is then refused, never carried out again", () => {
+test("a request whose result was evicted is rejected and never executed again", () => {
   const store = new Store();
   applyOne(store, { kind: "set", settings: { request_answers: 3 } });
   for (let seq = 1; seq <= 5; seq++) applyOne(store, once(seq, [put("k", String(seq))]));
@@ -55,7 +55,7 @@ test("an answer is forgotten by the settings alone, and its request is then refu
   expect(applyOne(reopened(store), once(6, [put("k", "again")])).status).toBe("requestExpired");
 });
 
-test("large answers are forgotten sooner", () => {
+test("cached results are evicted when they exceed request_bytes", () => {
   const store = new Store();
   applyOne(store, { kind: "set", settings: { request_bytes: 1024 } });
   for (let seq = 1; seq <= 10; seq++) applyOne(store, once(seq, [put("k", String(seq)), put("l", "")]));
@@ -63,7 +63,7 @@ test("large answers are forgotten sooner", () => {
   expect(kept).toEqual([6, 7, 8, 9]);
 });
 
-test("a session cannot begin in the future: it would outlive what is forgotten", () => {
+test("a session that starts at a future index is rejected", () => {
   const store = new Store();
   expect(applyOne(store, once(1, [put("k", "1")], "s", 1)).status).toBe("requestUnborn");
   expect(store.revision).toBe(1);
@@ -71,7 +71,7 @@ test("a session cannot begin in the future: it would outlive what is forgotten",
   expect(applyOne(store, once(1, [put("k", "1")], "s", 1)).status).toBe("ok");
 });
 
-test("results are kept whether or not a client waits for them", () => {
+test("results are cached whether or not a client waits for them", () => {
   const [leader, follower] = [new Store(), new Store()];
   const read: TestCommand = { kind: "txn", compare: [], then: [{ kind: "get", key: "k" }], else: [] };
   for (const command of [put("k", "v"), once(1, [read, put("k", "w")])]) {
@@ -82,7 +82,7 @@ test("results are kept whether or not a client waits for them", () => {
   expect(follower.stateHash()).toBe(leader.stateHash());
 });
 
-test("what stands under an id is checked like anything else", () => {
+test("requests with an id are validated, including their nested commands", () => {
   const check = (command: TestCommand): string => {
     const result = validateCommands(encodeCommands([command]), defaultCommandLimits);
     return result.ok ? "ok" : result.message;
@@ -94,7 +94,7 @@ test("what stands under an id is checked like anything else", () => {
   expect(check(once(1, [put("k", "v")], "no name!"))).toContain("a session that has no name");
 });
 
-test("an id is text, and back", () => {
+test("a request id round-trips through its text form", () => {
   const id = { born: 1042, session: "k3J_9x", seq: 7 };
   expect(requestIdText(id)).toBe("1042-k3J_9x.7");
   expect(requestIdText({ ...id, seq: 1 })).toBe("1042-k3J_9x");

@@ -133,7 +133,7 @@ for (const [name, make] of Object.entries(cases))
     expect(large).toBeLessThanOrEqual(5 * small);
   });
 
-test("a name that a snapshot cannot hold is rejected", () => {
+test("a name that a snapshot cannot encode is rejected", () => {
   const name = "\ufeff\ufeffa";
   const right = { space: name, access: "read", start: bytes(""), end: null } as const;
   for (const commands of [space({ ...newSpace, name }), rules([{ kind: "allow", name: "app", right }])])

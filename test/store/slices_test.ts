@@ -1,4 +1,4 @@
-/** Commands that touch many keys: in slices of any size they make the same store. */
+/** Commands that touch many keys give the same state for any slice size. */
 import { describe, expect, test } from "bun:test";
 import { Store } from "../../src/store/mod.ts";
 import { type Random, seededRandom } from "../../src/lib/random.ts";
@@ -49,19 +49,19 @@ function applyBoth(store: Store, twin: Store, commands: readonly TestCommand[], 
   return answered;
 }
 
-describe("commands of many keys", () => {
+describe("commands that touch many keys", () => {
   const cases: readonly (readonly [
     name: string,
     commands: (revision: number) => readonly TestCommand[],
     how?: object,
   ])[] = [
-    ["the delete of a range", () => [delRange(name(20), name(480))]],
-    ["the delete of everything, and its compaction", (revision) => [delRange("", null), compact(revision + 1)]],
-    ["the end of a lease", () => [lease({ kind: "revoke", id: 7 })], { lease: 7 }],
-    ["the delete of keys with leases of their own", () => [delRange(name(10), null)], { ttlMs: 5000 }],
-    ["the delete of keys on one lease", () => [delRange(name(10), name(350))], { lease: 7 }],
+    ["a range delete", () => [delRange(name(20), name(480))]],
+    ["deleting and compacting all keys", (revision) => [delRange("", null), compact(revision + 1)]],
+    ["a lease revocation", () => [lease({ kind: "revoke", id: 7 })], { lease: 7 }],
+    ["deleting keys with individual leases", () => [delRange(name(10), null)], { ttlMs: 5000 }],
+    ["deleting keys that share a lease", () => [delRange(name(10), name(350))], { lease: 7 }],
     [
-      "a transaction with several ranges, between other commands",
+      "a multi-range transaction between other commands",
       () => [
         put("a", "1"),
         {
@@ -75,7 +75,7 @@ describe("commands of many keys", () => {
       ],
     ],
     [
-      "a transaction that compares ranges to their ends",
+      "a transaction that compares entire ranges",
       () => [
         {
           kind: "txn",
@@ -96,7 +96,7 @@ describe("commands of many keys", () => {
     ],
   ];
   for (const [title, commands, how = {}] of cases) {
-    test(`${title} makes the same store in slices`, () => {
+    test(`${title} gives the same state when applied in slices`, () => {
       for (const keysMax of [9, 80]) {
         const [store, twin] = [filled(seededRandom(3), () => how), filled(seededRandom(3), () => how)];
         const answered = applyBoth(store, twin, commands(store.revision), keysMax);
@@ -109,7 +109,7 @@ describe("commands of many keys", () => {
   }
 });
 
-test("an image that is open shows its state while a heavy command goes on", () => {
+test("an open image is unaffected by large commands applied in slices", () => {
   const [store, twin] = [filled(seededRandom(5)), filled(seededRandom(5))];
   const [image, expected] = [twin.image(), imageOf(store)];
   const pieces: Uint8Array[] = [];
@@ -127,7 +127,7 @@ test("an image that is open shows its state while a heavy command goes on", () =
   expect(twin.stateHash()).toBe(twin.recomputeStateHash());
 });
 
-test("an image replaces a store in the middle of an entry", () => {
+test("an image can be restored while an entry is partially applied", () => {
   const store = filled(seededRandom(8));
   const later = reopened(store);
   apply(later, delRange(name(0), name(350)));

@@ -1,4 +1,4 @@
-/** The directory of spaces in the store: what changes come to, and what an image keeps of it. */
+/** The space directory in the store: the results of changes, and the directory in images. */
 import { describe, expect, test } from "bun:test";
 import { Spaces, spacesMax, Store } from "../../src/store/mod.ts";
 import { ByteReader } from "../../src/lib/byte_reader.ts";
@@ -52,8 +52,8 @@ function problemOf({ status, body }: CommandResult): unknown {
   return status === "spaceRefused" ? readSpaceProblem(body ?? new Uint8Array()) : status;
 }
 
-describe("the directory", () => {
-  test("gives each space an id that never comes back", () => {
+describe("the space directory", () => {
+  test("never reuses a space id", () => {
     const store = new Store();
     expect(store.spaces).toBe(Spaces.none);
     const made = ["a", "b"].map((name) => readSpaceId(change(store, create(name)).body ?? new Uint8Array()));
@@ -65,7 +65,7 @@ describe("the directory", () => {
     expect([store.spaces.named("b")?.id, store.spaces.named("default"), store.revision]).toEqual([3, null, 1]);
   });
 
-  test("says why a change is none, and stays as it is", () => {
+  test("rejects an invalid change with a reason and stays unchanged", () => {
     const store = new Store();
     change(store, create("a"));
     const before = store.spaces;
@@ -81,7 +81,7 @@ describe("the directory", () => {
     expect(problemOf(change(store, create("more")))).toMatchObject({ reason: "tooMany" });
   });
 
-  test("changes what is named, and nothing else", () => {
+  test("updates only the specified fields", () => {
     const store = new Store();
     change(store, create("a", { quotaBytes: 5 }));
     change(store, { kind: "change", id: 1, voters: [2] });
@@ -91,7 +91,7 @@ describe("the directory", () => {
   });
 });
 
-test("an image keeps the directory, and older builds read one without", () => {
+test("an image preserves the space directory, and keeps the old format if there are no spaces", () => {
   const formatOf = (store: Store): number | undefined => store.image().next(8)?.at(-1);
   const store = new Store();
   apply(store, (writer) => writeLevel(writer, levelOf.users));
@@ -110,12 +110,12 @@ test("an image keeps the directory, and older builds read one without", () => {
   expect([copy.stateHash(), copy.spaces.list, copy.spaces.nextId]).toEqual([store.stateHash(), store.spaces.list, 3]);
 });
 
-test("names are of small letters, digits and hyphens", () => {
+test("space names consist of lower-case letters, digits and hyphens", () => {
   expect(["a", "team-a", "0", "a".repeat(63)].filter((name) => !isSpaceName(name))).toEqual([]);
   expect(["", "A", "-a", "a b", "a/b", "é", "a_b", "a\n", "a".repeat(64)].filter(isSpaceName)).toEqual([]);
 });
 
-test("a change is written only once the cluster agrees on its level, and damage is told from it", () => {
+test("a space change requires its feature level, and a corrupt encoding is rejected", () => {
   const writer = new ByteWriter();
   writeSpaceChange(writer, create("a", { voters: [1, 2] }));
   const bytes = writer.take();
@@ -131,7 +131,7 @@ test("a change is written only once the cluster agrees on its level, and damage 
   expect(() => decodeSpaceChange(new Uint8Array([9]))).toThrow(CorruptError);
 });
 
-test("keys stay as they are", () => {
+test("creating a space does not change the keys or the revision", () => {
   const store = new Store();
   apply(store, (writer) => writePut(writer, { key: keyBytes("k"), value: keyBytes("v"), ifRevision: null }));
   expect([change(store, create("a")).revision, store.keyCount]).toEqual([2, 1]);

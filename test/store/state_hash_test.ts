@@ -1,4 +1,4 @@
-/** The state hash tells any two states apart and never depends on the way to a state. */
+/** The state hash distinguishes different states and does not depend on how a state was reached. */
 import { describe, expect, test } from "bun:test";
 import { Store } from "../../src/store/mod.ts";
 import { recordHash } from "../../src/store/state_hash.ts";
@@ -12,7 +12,7 @@ function hashAfter(...commands: TestCommand[]): string {
 }
 
 describe("the state hash", () => {
-  test("is 16 hexadecimal digits, the same in every version: nodes of different versions compare it", () => {
+  test("is 16 hexadecimal digits and is stable across versions", () => {
     expect(hashAfter()).toBe("14006568bf3e4175");
     expect(hashAfter(put("a", "1"), put("b", "2"), put("a", "3"), del("b"))).toBe("d3bf6061c5945ef1");
   });
@@ -39,21 +39,21 @@ describe("the state hash", () => {
     expect(new Set(hashes).size).toBe(hashes.length);
   });
 
-  test("does not depend on the way to a state", () => {
+  test("does not depend on compacted history", () => {
     const forgotten = compact(4);
     expect(hashAfter(put("x", "1"), put("a", "v"), del("x"), forgotten)).toBe(
       hashAfter(put("y", "other"), put("a", "v"), del("y"), forgotten),
     );
   });
 
-  test("an empty store that was never empty before is told apart by its revision", () => {
+  test("distinguishes an emptied store from a new store by its revision", () => {
     const a = hashAfter(put("a", "1"), del("a"), compact(3));
     expect(a).toBe(hashAfter(put("b", "2"), del("b"), compact(3)));
     expect(a === hashAfter()).toBe(false);
     expect(a === hashAfter(put("a", "1"), del("a"))).toBe(false); // there the history can be read
   });
 
-  test("takes in all 53 bits of each number", () => {
+  test("covers all 53 bits of each number", () => {
     const state = { value: new Uint8Array(), createRevision: 5, modRevision: 6, version: 7, lease: 8 };
     const hashes = [recordHash(1, state)];
     for (const name of ["createRevision", "modRevision", "version", "lease"] as const) {

@@ -1,6 +1,6 @@
 /**
- * Random commands and queries against a reference that is too simple to be wrong. `PROA_MODEL_OPERATIONS` says how many
- * operations there are for each seed, for longer runs by hand.
+ * Random commands and queries, compared with a simple reference model. `PROA_MODEL_OPERATIONS` sets the number of
+ * operations per seed, for longer manual runs.
  */
 import { describe, expect, test } from "bun:test";
 import { Store } from "../../src/store/mod.ts";
@@ -269,9 +269,9 @@ function expectSame(actual: unknown, expected: unknown): void {
   if (JSON.stringify(actual) !== JSON.stringify(expected)) expect(actual).toEqual(expected);
 }
 
-describe("the store and a list of all changes", () => {
+describe("the store and a reference model", () => {
   for (const seed of [1, 2, 3]) {
-    test(`agree on ${operationsMin} operations of seed ${seed}`, () => {
+    test(`agree on ${operationsMin} random operations, seed ${seed}`, () => {
       const random = seededRandom(seed);
       pastRequests.length = 0;
       answeredOnTheWay = 0;

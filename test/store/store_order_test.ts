@@ -1,4 +1,4 @@
-/** Keys of any bytes, their order, and how ranges are cut into pages. */
+/** Binary keys, their order, and the pagination of ranges. */
 import { describe, expect, test } from "bun:test";
 import { Store } from "../../src/store/mod.ts";
 import { prefixEnd } from "../../src/lib/key_order.ts";
@@ -32,8 +32,8 @@ function storeOf(keys: readonly Uint8Array[]): Store {
   return store;
 }
 
-describe("order", () => {
-  test("keys come in the order of their bytes", () => {
+describe("key order", () => {
+  test("keys are sorted bytewise", () => {
     const shuffled = [...strangeKeys].reverse();
     const store = storeOf([...shuffled.slice(5), ...shuffled.slice(0, 5)]);
     expect(range(store).items.map((item) => item.key)).toEqual(strangeKeys);
@@ -41,7 +41,7 @@ describe("order", () => {
     for (const key of strangeKeys) expect(get(store, key).state?.value).toEqual(key);
   });
 
-  test("every byte is a key of its own and comes back as it was", () => {
+  test("each of the 256 single-byte keys is distinct and round-trips", () => {
     const keys = Array.from({ length: 256 }, (_, byte) => Uint8Array.of(byte));
     const store = storeOf(keys);
     expect(store.keyCount).toBe(256);
@@ -49,7 +49,7 @@ describe("order", () => {
     for (const key of keys) expect(keyBytes(keyText(key))).toEqual(key);
   });
 
-  test("a range holds its start and not its end", () => {
+  test("a range includes its start and excludes its end", () => {
     const store = storeOf(["a", "b", "c", "d"].map(bytes));
     expect(keysOf(range(store, { start: "b", end: "d" }))).toEqual(["b", "c"]);
     expect(keysOf(range(store, { start: "b" }))).toEqual(["b", "c", "d"]);
@@ -58,7 +58,7 @@ describe("order", () => {
     expect(keysOf(range(store, { start: "e" }))).toEqual([]);
   });
 
-  test("a prefix is a range up to its prefix end", () => {
+  test("a range from a prefix to prefixEnd returns exactly the keys with that prefix", () => {
     const store = storeOf(strangeKeys);
     for (const prefix of [bytes("a"), bytes("a/"), bytes("/"), Uint8Array.of(0xff), Uint8Array.of(0xff, 0xff)]) {
       const end = prefixEnd(prefix);
@@ -67,7 +67,7 @@ describe("order", () => {
     }
   });
 
-  test("a range is deleted by bytes too", () => {
+  test("a range delete also uses bytewise order", () => {
     const store = storeOf(strangeKeys);
     expect(applyOne(store, delRange(bytes("a"), prefixEnd(bytes("a")))).changed).toBe(5);
     expect(applyOne(store, delRange(Uint8Array.of(0xff), null)).changed).toBe(3);
@@ -75,8 +75,8 @@ describe("order", () => {
   });
 });
 
-describe("pages", () => {
-  test("a limit cuts the answer and says whether there is more", () => {
+describe("pagination", () => {
+  test("a limit truncates the response and reports whether more keys exist", () => {
     const store = storeOf(["a", "b", "c"].map(bytes));
     expect(keysOf(range(store, { limit: 2 }))).toEqual(["a", "b"]);
     expect(range(store, { limit: 2 }).more).toBe(true);
@@ -85,7 +85,7 @@ describe("pages", () => {
     expect(range(store, { limit: 1, start: "c" }).more).toBe(false);
   });
 
-  test("without values the items keep their revisions", () => {
+  test("a keys-only range omits values and keeps revisions", () => {
     const store = storeOf([bytes("a")]);
     const [item] = range(store, { keysOnly: true }).items;
     expect(item).toEqual({
@@ -94,7 +94,7 @@ describe("pages", () => {
     });
   });
 
-  test("an answer stays within its bytes, and pages put together are the whole", () => {
+  test("each page stays within the size limit, and the pages together cover the range", () => {
     const store = new Store();
     const value = new Uint8Array(1024 * 1024);
     const names = Array.from({ length: 20 }, (_, i) => `key-${String(i).padStart(2, "0")}`);
@@ -115,7 +115,7 @@ describe("pages", () => {
     expect(keysOf(range(store, { keysOnly: true }))).toEqual(names);
   });
 
-  test("an item larger than an answer may be comes alone", () => {
+  test("an item above the response size limit is returned in its own page", () => {
     const store = new Store();
     apply(store, put("a", new Uint8Array(rangeAnswerBytesMax + 1)), put("b", "x"));
     const page = range(store);

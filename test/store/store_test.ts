@@ -1,4 +1,4 @@
-/** The revision rules, one test each: what every command does to the store, and what it answers. */
+/** The revision rules, one test each: the effect and the result of every command. */
 import { describe, expect, test } from "bun:test";
 import { Store } from "../../src/store/mod.ts";
 import { ByteWriter } from "../../src/lib/byte_writer.ts";
@@ -42,7 +42,7 @@ describe("revisions", () => {
     expect(store.keyCount).toBe(1);
   });
 
-  test("a put of an existing key keeps its create revision and counts its version", () => {
+  test("a put of an existing key keeps its create revision and increments its version", () => {
     const store = new Store();
     apply(store, put("a", "x"), put("b", "y"));
     expect(applyOne(store, put("a", "z"))).toEqual({ status: "ok", revision: 4, modRevision: 4, changed: 1 });
@@ -57,7 +57,7 @@ describe("revisions", () => {
     expect(store.keyCount).toBe(2);
   });
 
-  test("a put of the same value is a change too", () => {
+  test("a put of the same value creates a new revision", () => {
     const store = new Store();
     apply(store, put("a", "x"), put("a", "x"));
     expect(get(store, "a").state).toEqual({
@@ -80,7 +80,7 @@ describe("revisions", () => {
     expect(keysOf(range(store))).toEqual(["b"]);
   });
 
-  test("a delete raises the revision once and takes the key away", () => {
+  test("a delete removes the key and increments the revision", () => {
     const store = new Store();
     apply(store, put("a", "x"));
     expect(applyOne(store, del("a"))).toEqual({ status: "ok", revision: 3, modRevision: 0, changed: 1 });
@@ -89,7 +89,7 @@ describe("revisions", () => {
     expect(store.keyCount).toBe(0);
   });
 
-  test("a delete of nothing changes nothing", () => {
+  test("deleting a missing key or an empty range changes nothing", () => {
     const store = new Store();
     apply(store, put("a", "x"));
     const before = store.stateHash();
@@ -98,7 +98,7 @@ describe("revisions", () => {
     expect(store.stateHash()).toBe(before);
   });
 
-  test("after a delete a key starts again at version 1 with a new create revision", () => {
+  test("a recreated key starts at version 1 with a new create revision", () => {
     const store = new Store();
     apply(store, put("a", "x"), put("a", "y"), del("a"), put("a", "z"));
     expect(get(store, "a").state).toEqual({
@@ -110,7 +110,7 @@ describe("revisions", () => {
     });
   });
 
-  test("a delete of a range raises the revision by one, however many keys it takes", () => {
+  test("a range delete increments the revision once, regardless of the number of keys", () => {
     const store = new Store();
     apply(store, put("a", "1"), put("b", "2"), put("c", "3"), put("d", "4"));
     expect(applyOne(store, delRange("b", "d"))).toEqual({ status: "ok", revision: 6, modRevision: 0, changed: 2 });
@@ -119,7 +119,7 @@ describe("revisions", () => {
     expect(store.keyCount).toBe(0);
   });
 
-  test("a range whose end is not above its start is empty", () => {
+  test("a range whose end is not greater than its start is empty", () => {
     const store = new Store();
     apply(store, put("a", "1"), put("b", "2"));
     expect(applyOne(store, delRange("b", "a")).changed).toBe(0);
@@ -127,7 +127,7 @@ describe("revisions", () => {
     expect(range(store, { start: "b", end: "b" }).items).toEqual([]);
   });
 
-  test("an empty value is a value", () => {
+  test("a key can have an empty value", () => {
     const store = new Store();
     apply(store, put("a", ""));
     expect(get(store, "a").state?.value).toEqual(new Uint8Array());
@@ -136,7 +136,7 @@ describe("revisions", () => {
 });
 
 describe("conditions", () => {
-  test("ifRevision 0 puts only a key that does not exist", () => {
+  test("a put with ifRevision 0 succeeds only if the key does not exist", () => {
     const store = new Store();
     expect(applyOne(store, put("a", "x", 0))).toEqual({ status: "ok", revision: 2, modRevision: 2, changed: 1 });
     expect(applyOne(store, put("a", "y", 0))).toEqual({
@@ -150,7 +150,7 @@ describe("conditions", () => {
     expect(applyOne(store, put("a", "z", 0)).status).toBe("ok");
   });
 
-  test("ifRevision compares with the mod revision, and a failure tells the current one", () => {
+  test("ifRevision is compared with the mod revision, which a failed condition returns", () => {
     const store = new Store();
     apply(store, put("a", "x"), put("b", "other"), put("a", "y"));
     expect(applyOne(store, put("a", "z", 2))).toEqual({
@@ -163,7 +163,7 @@ describe("conditions", () => {
     expect(get(store, "a").state?.version).toBe(3);
   });
 
-  test("ifRevision on a key that does not exist fails with 0", () => {
+  test("a nonzero ifRevision on a missing key fails and returns mod revision 0", () => {
     const store = new Store();
     expect(applyOne(store, put("a", "x", 1))).toEqual({
       status: "preconditionFailed",
@@ -180,7 +180,7 @@ describe("conditions", () => {
     expect(store.keyCount).toBe(0);
   });
 
-  test("a delete with ifRevision", () => {
+  test("a delete with ifRevision succeeds only if the mod revision matches", () => {
     const store = new Store();
     apply(store, put("a", "x"), put("a", "y"));
     expect(applyOne(store, del("a", 2))).toEqual({
@@ -199,7 +199,7 @@ describe("conditions", () => {
     expect(applyOne(store, del("a", 0))).toEqual({ status: "ok", revision: 4, modRevision: 0, changed: 0 });
   });
 
-  test("a condition sees what the commands before it in the entry did", () => {
+  test("a condition sees the effects of earlier commands in the same entry", () => {
     const store = new Store();
     const results = apply(store, put("a", "x", 0), put("a", "y", 2), put("a", "z", 2));
     expect(results.map((result) => result.status)).toEqual(["ok", "ok", "preconditionFailed"]);
@@ -208,7 +208,7 @@ describe("conditions", () => {
 });
 
 describe("entries", () => {
-  test("noop and membership entries only move the applied index", () => {
+  test("noop and membership entries only advance the applied index", () => {
     const store = new Store();
     apply(store, put("a", "x"));
     const before = store.stateHash();
@@ -220,7 +220,7 @@ describe("entries", () => {
     expect(store.stateHash()).toBe(before);
   });
 
-  test("entries apply in order, each once", () => {
+  test("applying an entry twice or out of order throws", () => {
     const store = new Store();
     apply(store, put("a", "x"));
     const payload = payloadOf([put("a", "y")]);
@@ -233,7 +233,7 @@ describe("entries", () => {
     expect(store.appliedIndex).toBe(1);
   });
 
-  test("an entry applies the same whether or not a client waits for results", () => {
+  test("an entry has the same effect whether or not a client waits for results", () => {
     const [a, b] = [new Store(), new Store()];
     const payload = payloadOf([put("a", "x"), del("b"), put("a", "y", 2)]);
     const results = new ByteWriter();
@@ -243,7 +243,7 @@ describe("entries", () => {
     expect(a.stateHash()).toBe(b.stateHash());
   });
 
-  test("results are appended to what the writer holds", () => {
+  test("results are appended to the writer's existing content", () => {
     const store = new Store();
     const results = new ByteWriter();
     results.u8(7);
@@ -252,7 +252,7 @@ describe("entries", () => {
     expect(results.peek()[0]).toBe(7);
   });
 
-  test("an entry of many commands does what they do one by one", () => {
+  test("a batch of commands has the same effect as applying each command separately", () => {
     const commands: TestCommand[] = [];
     for (let i = 0; i < 200; i++) {
       commands.push(put(`key ${i % 23}`, "v".repeat(i)), del(`key ${(i * 7) % 31}`));
@@ -265,7 +265,7 @@ describe("entries", () => {
     expect(together.stateHash()).toBe(together.recomputeStateHash());
   });
 
-  test("a damaged payload is corrupt, names its index and applies nothing at all", () => {
+  test("a corrupt payload applies nothing and throws an error that names its index", () => {
     const store = new Store();
     apply(store, put("a", "x"));
     const before = store.stateHash();
@@ -285,7 +285,7 @@ describe("entries", () => {
     expect(keysOf(range(store))).toEqual(["a", "b"]);
   });
 
-  test("a value is a copy: neither a Uint8Array nor a Buffer of the payload is kept", () => {
+  test("values are copied out of the payload, whether it is a Uint8Array or a Buffer", () => {
     for (const payload of [payloadOf([put("a", "value")]), Buffer.from(payloadOf([put("a", "value")]))]) {
       const store = new Store();
       store.apply(nextEntry(store, payload), null);
@@ -295,7 +295,7 @@ describe("entries", () => {
     }
   });
 
-  test("an answer does not change when the key does", () => {
+  test("a response is unaffected by later writes to the key", () => {
     const store = new Store();
     apply(store, put("a", "before"));
     const query = new ByteWriter();
@@ -305,7 +305,7 @@ describe("entries", () => {
     expect(readGetAnswer(answers).state?.value).toEqual(bytes("before"));
   });
 
-  test("what is not whole queries is corrupt, and where there is none nothing is answered", () => {
+  test("a malformed query is rejected as corrupt, and an empty request returns nothing", () => {
     const store = new Store();
     const query = new ByteWriter();
     writeGet(query, bytes("a"));

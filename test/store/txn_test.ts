@@ -1,4 +1,4 @@
-/** Transactions: which branch is taken, that it is one revision, and what is refused before it is in the log. */
+/** Transactions: branch selection, a single revision per transaction, and validation before the proposal. */
 import { expect, test } from "bun:test";
 import { Store } from "../../src/store/mod.ts";
 import { type Comparison, defaultCommandLimits, validateCommands } from "../../src/wire/mod.ts";
@@ -28,7 +28,7 @@ function comparison(
   return { key: bytes("k"), target, relation, operand: typeof operand === "string" ? bytes(operand) : operand };
 }
 
-test("all that a transaction changes shares one revision, and each operation sees those before it", () => {
+test("a transaction's changes share one revision, and each operation sees earlier operations", () => {
   const store = new Store();
   for (const key of ["a", "b", "c"]) applyOne(store, put(key, "old"));
   const all = txn({
@@ -52,7 +52,7 @@ test("all that a transaction changes shares one revision, and each operation see
   expect(store.stateHash()).toBe(store.recomputeStateHash());
 });
 
-test("a transaction that changes nothing has no revision of its own", () => {
+test("a transaction that changes nothing does not increment the revision", () => {
   const store = new Store();
   expect(applyOne(store, txn({ then: [{ kind: "get", key: "k" }, del("k") as TestOperation] }))).toMatchObject({
     revision: 1,
@@ -60,7 +60,7 @@ test("a transaction that changes nothing has no revision of its own", () => {
   });
 });
 
-test("comparisons decide between the branches", () => {
+test("comparisons select the branch to execute", () => {
   const store = new Store();
   const holds = (...compare: Comparison[]): boolean => {
     const query = txn({ compare });
@@ -86,7 +86,7 @@ test("comparisons decide between the branches", () => {
   expect(get(store, "k").state?.value).toEqual(bytes("e"));
 });
 
-test("a comparison of a range holds when it does for every key in it, and where there is none, for a missing key", () => {
+test("a range comparison must hold for every key, and treats an empty range as a missing key", () => {
   const store = new Store();
   const holds = (start: string, end: string | null, ...what: Parameters<typeof comparison>): boolean => {
     const query = txn({
@@ -104,13 +104,13 @@ test("a comparison of a range holds when it does for every key in it, and where 
   expect(holds("a", "b", "value", "=", "x")).toBe(true);
 });
 
-test("a comparison of a range gets into the log only once the cluster has agreed on it", () => {
+test("a range comparison is rejected until the cluster supports it", () => {
   const commands = encodeCommands([txn({ compare: [{ ...comparison("version", "=", 0), end: null }] })]);
   expect(validateCommands(commands, defaultCommandLimits)).toMatchObject({ ok: false, code: "UPGRADE_NEEDED" });
   expect(validateCommands(commands, { ...defaultCommandLimits, comparesRanges: true })).toEqual({ ok: true, count: 1 });
 });
 
-test("answers that are too large together are left out", () => {
+test("responses beyond a transaction's total size limit are omitted", () => {
   const store = new Store();
   applyOne(store, put("k", new Uint8Array(1024 * 1024)));
   const gets = txn({ then: Array.from({ length: 10 }, (): TestOperation => ({ kind: "get", key: "k" })) });
@@ -118,7 +118,7 @@ test("answers that are too large together are left out", () => {
   expect(answers.map((answer) => answer === "omitted")).toEqual([...Array<boolean>(7).fill(false), true, true, true]);
 });
 
-test("a transaction that writes a key twice, or is too large, never gets into the log", () => {
+test("validation rejects a transaction that writes a key twice or is too large", () => {
   const check = (then: readonly TestOperation[]): string => {
     const result = validateCommands(encodeCommands([txn({ then })]), defaultCommandLimits);
     return result.ok ? "ok" : `${result.code} ${result.message}`;

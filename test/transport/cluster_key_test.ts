@@ -1,4 +1,4 @@
-/** The key of a cluster: who has it is heard, who has not changes nothing, and no recording helps. */
+/** The cluster key: peers with the key are accepted, other hosts have no effect, and replays are rejected. */
 import { chmodSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, test } from "bun:test";
@@ -22,7 +22,7 @@ const clusterBytes = clusterIdBytes(clusterId);
 const newSeal = (): KeySeal => new KeySeal(key, clusterBytes);
 const route = { group: 0, from: 1, to: 2 };
 
-describe("a datagram under a key", () => {
+describe("a datagram encrypted with the cluster key", () => {
   const head = { from: 1, to: 2, boot: 3, token: 4, number: 5 };
   const sealed = (): Uint8Array => {
     const writer = new ByteWriter();
@@ -30,12 +30,12 @@ describe("a datagram under a key", () => {
     return newSeal().close(writer, head);
   };
 
-  test("is read only with the key, and hides its content", () => {
+  test("decrypts with the key and does not expose its plaintext", () => {
     expect(newSeal().open(sealed(), head)).toEqual(Uint8Array.from({ length: 132 }, (_, at) => 52 + at));
     expect(sealed().subarray(52, 184)).not.toEqual(Uint8Array.from({ length: 132 }, (_, at) => 52 + at));
   });
 
-  test("is refused when a bit of it, its head or its key is another", () => {
+  test("is rejected if any byte, a header field or the key differs", () => {
     for (let at = 0; at < 200; at++) {
       const changed = sealed();
       changed[at] = (changed[at] ?? 0) ^ 1;
@@ -48,7 +48,7 @@ describe("a datagram under a key", () => {
     expect(key.fingerprint === otherKey.fingerprint).toBe(false);
   });
 
-  test("never uses a nonce twice, whatever is sent again and whatever is made anew", () => {
+  test("never reuses a nonce across retransmissions, new sessions and restarts", () => {
     const [world, one, two] = DatagramWorld.pair(1, { path: { mtu: 8000 } }, newSeal());
     const { endpoint } = one;
     const talk = (): void => {
@@ -90,7 +90,7 @@ describe("a datagram under a key", () => {
   });
 });
 
-test("forged, damaged and replayed datagrams change nothing where there is a key", () => {
+test("with a cluster key, forged, corrupt and replayed datagrams have no effect", () => {
   const [world, one, two] = DatagramWorld.pair(2, {}, newSeal());
   for (let number = 1; number <= 20; number++) world.send(one, [appendOf(route, number * 200)]);
   world.until(() => two.received.length === 20);
@@ -109,9 +109,9 @@ test("forged, damaged and replayed datagrams change nothing where there is a key
 
 for (const [name, keys] of [
   ["the same key", { 1: key, 2: key }],
-  ["two keys", { 1: key, 2: otherKey }],
-  ["a key on one side only", { 1: key, 2: undefined }],
-  ["a key on the other side only", { 1: undefined, 2: key }],
+  ["different keys", { 1: key, 2: otherKey }],
+  ["a key on the sender only", { 1: key, 2: undefined }],
+  ["a key on the receiver only", { 1: undefined, 2: key }],
 ] as const) {
   const same = keys[1] === keys[2];
   const keyOf = (id: 1 | 2): { key?: ClusterKey } => (keys[id] === undefined ? {} : { key: keys[id] });
@@ -120,7 +120,7 @@ for (const [name, keys] of [
     { transport: "TCP", unusedPort: freePort, newNode: tcpNode },
     { transport: "UDP", unusedPort: freePort, newNode: udpNode },
   ]) {
-    test(`over ${transport}, nodes with ${name} ${same ? "meet" : "never meet"}`, async () => {
+    test(`over ${transport}, nodes with ${name} ${same ? "connect" : "never connect"}`, async () => {
       const ports = { 1: await unusedPort(), 2: await unusedPort() };
       const one = newNode({ self: 1, port: ports[1], peers: { 2: ports[2] }, ...keyOf(1) });
       const two = newNode({ self: 2, port: ports[2], peers: { 1: ports[1] }, ...keyOf(2) });
@@ -138,7 +138,7 @@ for (const [name, keys] of [
   }
 }
 
-describe("the handshake of a connection", () => {
+describe("the connection handshake", () => {
   const dialer = (with1: ClusterKey = key): DialerHandshake =>
     new DialerHandshake({ key: with1, clusterId: clusterBytes, self: 1 }, 2);
   const acceptor = (with2: ClusterKey = key): AcceptorHandshake =>
@@ -148,7 +148,7 @@ describe("the handshake of a connection", () => {
     return step.reply;
   };
 
-  test("ends with both sure of each other, byte by byte, and leaves what follows it", () => {
+  test("authenticates both sides from bytewise input and preserves trailing data", () => {
     const [one, two] = [dialer(), acceptor()];
     let answer: Uint8Array | null = null;
     for (const byte of one.opening) {
@@ -164,7 +164,7 @@ describe("the handshake of a connection", () => {
     });
   });
 
-  test("refuses a replayed recording of either side", () => {
+  test("rejects a replay of either side", () => {
     const [one, two] = [dialer(), acceptor()];
     const answer = replyOf(two.receive(one.opening));
     const proof = replyOf(one.receive(answer));
@@ -177,7 +177,7 @@ describe("the handshake of a connection", () => {
     expect(acceptor().receive(frameOf(heartbeat({ to: 2, round: 1 }))).kind).toBe("refused");
   });
 
-  test("fails for an unknown host, and peers go on", async () => {
+  test("rejects a host without the key and still accepts peers", async () => {
     const ports = { 1: await freePort(), 2: await freePort() };
     const two = tcpNode({ self: 2, port: ports[2], peers: { 1: ports[1] }, key });
     const received = collect(two);
@@ -196,7 +196,7 @@ describe("the handshake of a connection", () => {
   });
 });
 
-test("a key comes from a file, without the end of its line; a short or missing one is refused", () =>
+test("a key file is read without its trailing newline, and a short or missing key is rejected", () =>
   inTempDirectory((directory) => {
     const path = join(directory, "cluster.key");
     expect(() => readClusterKey(path)).toThrow("there is no such file");

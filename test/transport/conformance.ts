@@ -1,4 +1,4 @@
-/** What every transport must do, whatever carries it: one suite, run on each implementation. */
+/** Conformance tests that every transport implementation must pass. */
 import { describe, expect, test } from "bun:test";
 import { seededRandom } from "../../src/lib/random.ts";
 import type { Message } from "../../src/raft/mod.ts";
@@ -37,7 +37,7 @@ export function transportConformance(name: string, open: (options: WorldOptions)
   };
 
   describe(`a transport (${name})`, () => {
-    test("delivers every kind of message as it was sent, in both directions", () =>
+    test("delivers every message kind unchanged in both directions", () =>
       inWorld(async ({ transports, until }) => {
         for (const [from, to] of [
           [1, 2],
@@ -51,7 +51,7 @@ export function transportConformance(name: string, open: (options: WorldOptions)
         }
       }));
 
-    test("delivers payloads of megabytes, small frames before and after them", () =>
+    test("delivers multi-megabyte payloads interleaved with small frames", () =>
       inWorld(async ({ transports, until }) => {
         const received = collect(transports[2]);
         const sent = [
@@ -65,7 +65,7 @@ export function transportConformance(name: string, open: (options: WorldOptions)
         expectSame(received, sent);
       }));
 
-    test("delivers thousands of messages in order while nothing is wrong", () =>
+    test("delivers thousands of messages in order on a healthy network", () =>
       inWorld(async ({ transports, until }) => {
         const received = collect(transports[2]);
         const count = 5000;
@@ -80,13 +80,13 @@ export function transportConformance(name: string, open: (options: WorldOptions)
         expect(transports[2].counters.bytesReceived).toBe(transports[1].counters.bytesSent);
       }));
 
-    test("says that a healthy peer is connected", () =>
+    test("reports a healthy peer as connected", () =>
       inWorld(async ({ transports }) => {
         expect(transports[1].connected(2)).toBe(true);
         await Promise.resolve();
       }));
 
-    test("drops and counts what is for an unknown node", () =>
+    test("drops and counts messages to an unknown node", () =>
       inWorld(async ({ transports, until }) => {
         const received = collect(transports[2]);
         transports[1].send([heartbeat({ to: 9, round: 1 }), heartbeat({ to: 2, round: 2 })]);
@@ -95,7 +95,7 @@ export function transportConformance(name: string, open: (options: WorldOptions)
         expect(transports[1].counters.messagesDropped).toBe(1);
       }));
 
-    test("counts messages of another cluster and delivers none", () =>
+    test("drops and counts messages from another cluster", () =>
       inWorld(
         async ({ transports, until }) => {
           const received = collect(transports[2]);
@@ -107,7 +107,7 @@ export function transportConformance(name: string, open: (options: WorldOptions)
         { clusterIdOf1: otherClusterId },
       ));
 
-    test("counts a frame for another receiver or from the receiver itself, and delivers none", () =>
+    test("drops and counts frames addressed to another node or claiming to be from the receiver", () =>
       inWorld(async ({ transports, inject, bytesOf, until }) => {
         const received = collect(transports[2]);
         inject(2, bytesOf(heartbeat({ to: 3, round: 1 })));
@@ -116,7 +116,7 @@ export function transportConformance(name: string, open: (options: WorldOptions)
         expect(received).toEqual([]);
       }));
 
-    test("survives a hundred thousand random bytes: a counter moves, nothing else", () =>
+    test("rejects 100,000 random bytes and keeps delivering messages", () =>
       inWorld(async ({ transports, inject, until }) => {
         const random = seededRandom(5);
         const received = collect(transports[2]);
@@ -132,7 +132,7 @@ export function transportConformance(name: string, open: (options: WorldOptions)
         expect(received).toEqual([heartbeat({ to: 2, round: 1 })]);
       }));
 
-    test("counts a damaged frame and does not deliver it", () =>
+    test("drops and counts a corrupt frame", () =>
       inWorld(async ({ transports, inject, bytesOf, until }) => {
         const received = collect(transports[2]);
         const frame = bytesOf(appendOf({ group: 0, from: 1, to: 2 }, 100));
@@ -146,7 +146,7 @@ export function transportConformance(name: string, open: (options: WorldOptions)
         expect(received).toEqual([]);
       }));
 
-    test("is quiet once it is closed: nothing comes, nothing is thrown, what is sent is dropped", () =>
+    test("delivers nothing after close and drops outgoing messages without throwing", () =>
       inWorld(async ({ transports, until }) => {
         const received = collect(transports[1]);
         const alive = collect(transports[2]);
@@ -163,7 +163,7 @@ export function transportConformance(name: string, open: (options: WorldOptions)
         expect(alive).toEqual([]);
       }));
 
-    test("may be closed by the very message it delivers", () =>
+    test("can be closed from within its message handler", () =>
       inWorld(async ({ transports, until }) => {
         const rounds: number[] = [];
         transports[2].onMessage = (message) => {
@@ -179,7 +179,7 @@ export function transportConformance(name: string, open: (options: WorldOptions)
         expect(rounds).toEqual([1]);
       }));
 
-    test("refuses to send in the name of another", () =>
+    test("throws when sending a message with another node's id", () =>
       inWorld(async ({ transports }) => {
         expect(() => transports[1].send([heartbeat({ from: 2, to: 1, round: 1 })])).toThrow("own name");
         await Promise.resolve();

@@ -1,4 +1,4 @@
-/** Messages in datagrams, in virtual time: nothing that a network or a stranger does to them does more than cost time. */
+/** Message delivery over datagrams in virtual time, with network faults and unknown senders. */
 import { describe, expect, test } from "bun:test";
 import { seededRandom } from "../../src/lib/random.ts";
 import type { Message } from "../../src/raft/mod.ts";
@@ -26,9 +26,9 @@ function upTo(count: number): number[] {
 
 const storm: Weather = { loss: 0.2, duplicates: 0.2, damage: 0.05, delayMs: 1, spreadMs: 5 };
 
-describe("messages in datagrams", () => {
+describe("message delivery over datagrams", () => {
   for (const seed of upTo(6)) {
-    test(`arrive once and in order, whatever is lost, repeated, damaged and overtaken on the way (seed ${seed})`, () => {
+    test(`messages arrive once and in order despite loss, duplication, corruption and reordering (seed ${seed})`, () => {
       const [world, one, two] = DatagramWorld.pair(seed);
       world.weather = storm;
       const random = seededRandom(seed);
@@ -49,7 +49,7 @@ describe("messages in datagrams", () => {
     });
   }
 
-  test("of megabytes arrive through a fifth of loss, and what is sent again is about what was lost", () => {
+  test("a 3 MB message arrives under 20% loss, with retransmissions proportional to the loss", () => {
     const [world, one, two] = DatagramWorld.pair(4);
     world.weather = { ...fair, loss: 0.2 };
     world.send(one, [append(1, 3_000_000), append(2, 10)]);
@@ -59,7 +59,7 @@ describe("messages in datagrams", () => {
     expect(one.counters.datagramsSent).toBeLessThan(needed * 1.6);
   });
 
-  test("share datagrams while they are small", () => {
+  test("small messages are coalesced into shared datagrams", () => {
     const [world, one, two] = DatagramWorld.pair(1, { path: { mtu: 16_384 } });
     const before = one.counters.datagramsSent;
     world.send(
@@ -71,7 +71,7 @@ describe("messages in datagrams", () => {
     expect(one.counters.datagramsSent - before).toBeLessThan(3);
   });
 
-  test("that come alone leave at once, each in one datagram that acknowledges what came", () => {
+  test("a single message is sent immediately in one datagram with a piggybacked acknowledgement", () => {
     const [world, one, two] = DatagramWorld.pair(6);
     world.pass(100);
     const before = world.recorded.length;
@@ -88,7 +88,7 @@ describe("messages in datagrams", () => {
     expect(one.counters.datagramsLost + two.counters.datagramsLost).toBe(0);
   });
 
-  test("that come alone keep to the size of datagrams, whatever theirs is", () => {
+  test("a single message of any size never produces a datagram above the MTU", () => {
     const [world, one, two] = DatagramWorld.pair(7);
     for (let number = 1, size = 900; size <= 1200; number++, size++) {
       world.send(two, [heartbeat({ from: 2, to: 1, round: number })]);
@@ -103,7 +103,7 @@ describe("messages in datagrams", () => {
     expect(one.counters.datagramsLost).toBe(0);
   });
 
-  test("that come alone, one after the other, wait for the window and the pace like others, and keep their order", () => {
+  test("consecutive single messages respect the send window and pacing, and stay in order", () => {
     const [world, one, two] = DatagramWorld.pair(8);
     world.pass(100);
     const before = world.recorded.length;
@@ -119,7 +119,7 @@ describe("messages in datagrams", () => {
     expect(one.counters.messagesDropped).toBe(0);
   });
 
-  test("that are urgent and come alone wait for the window, too", () => {
+  test("single urgent messages also respect the send window", () => {
     const [world, one, two] = DatagramWorld.pair(8);
     world.pass(100);
     const before = world.recorded.length;
@@ -129,7 +129,7 @@ describe("messages in datagrams", () => {
     world.until(() => two.received.length === 200, 1000);
   });
 
-  test("that come alone are no more than the receiver keeps while an earlier one is missing", () => {
+  test("single messages in flight are limited by the receiver's reassembly buffer", () => {
     const [world, one, two] = DatagramWorld.pair(8, { limits: { assemblyBytesMax: 2000 } });
     world.pass(100);
     world.weather = { ...fair, loss: 1 };
@@ -140,7 +140,7 @@ describe("messages in datagrams", () => {
     world.until(() => appendsOf(two).length === 10, 1000);
   });
 
-  test("count as waiting until they have arrived, however they have left", () => {
+  test("messages count toward the send queue limit until they are acknowledged", () => {
     const [world, one, two] = DatagramWorld.pair(8, { limits: { sendQueueBytesMax: 100_000 } });
     for (const number of upTo(50)) {
       world.send(one, [append(number, 800)]);
@@ -155,7 +155,7 @@ describe("messages in datagrams", () => {
     expect(one.counters.messagesDropped).toBe(1);
   });
 
-  test("that come alone are sent again when they were lost, and the peer is given up when nothing arrives", () => {
+  test("a lost single message is retransmitted, and an unresponsive peer is disconnected", () => {
     const [world, one, two] = DatagramWorld.pair(10);
     world.weather = { ...fair, loss: 1 };
     world.send(one, [append(1, 10)]);
@@ -169,7 +169,7 @@ describe("messages in datagrams", () => {
     expect(one.counters.messagesDropped).toBe(1);
   });
 
-  test("that are urgent overtake a backlog", () => {
+  test("urgent messages overtake a backlog", () => {
     const [world, one, two] = DatagramWorld.pair(2);
     world.weather = { ...fair, delayMs: 50 };
     world.send(one, [append(1, 5_000_000)]);
@@ -181,7 +181,7 @@ describe("messages in datagrams", () => {
     expect(world.now - sentAt).toBeLessThan(60);
   });
 
-  test("wait for no more than their time: the peer is given up, and nothing floods a network that answers nothing", () => {
+  test("queued messages expire and the peer is disconnected without flooding a dead network", () => {
     const [world, one] = DatagramWorld.pair(3);
     world.weather = { ...fair, loss: 1 };
     const before = one.counters.datagramsSent;
@@ -196,7 +196,7 @@ describe("messages in datagrams", () => {
     world.until(() => one.endpoint.connected(2), 1000);
   });
 
-  test("become smaller where large ones vanish, and only there", () => {
+  test("the datagram size is reduced for an MTU black hole, but not for ordinary loss", () => {
     const path = { mtu: 8000 };
     for (const [largest, isHole] of [
       [8000, false],
@@ -217,7 +217,7 @@ describe("messages in datagrams", () => {
     }
   });
 
-  test("become smaller where the system refuses large ones, as little as that takes", () => {
+  test("the datagram size is reduced stepwise when the OS rejects large datagrams", () => {
     for (const [refusedAbove, size] of [
       [9216, 9216],
       [9100, 1200],
@@ -238,7 +238,7 @@ describe("messages in datagrams", () => {
     }
   });
 
-  test("go on after a frame was given up, without it", () => {
+  test("delivery continues with later messages after a frame expires", () => {
     const [world, one, two] = DatagramWorld.pair(5, { limits: { bulkLifeMs: 100 } });
     world.weather = { ...fair, loss: 1 };
     world.send(one, [append(1, 5000)]);
@@ -252,7 +252,7 @@ describe("messages in datagrams", () => {
   });
 });
 
-test("a peer that was given up is not taken back by an answer that it gave before: what is sent then would count as a repetition", () => {
+test("a delayed response does not revive the session of a peer that timed out", () => {
   const [world, one, two] = DatagramWorld.pair(12);
   world.send(one, [heartbeat({ to: 2, round: 1 })]);
   world.until(() => two.received.length === 1);
@@ -270,8 +270,8 @@ test("a peer that was given up is not taken back by an answer that it gave befor
   world.until(() => two.received.length === 2, 1000);
 });
 
-describe("a node that starts again", () => {
-  test("is greeted again, and receives nothing that was meant for its earlier incarnation", () => {
+describe("a restarted node", () => {
+  test("repeats the handshake and receives no messages sent to its previous incarnation", () => {
     const [world, one] = DatagramWorld.pair(6);
     for (const number of upTo(20)) {
       world.send(one, [append(number, 100)]);
@@ -290,7 +290,7 @@ describe("a node that starts again", () => {
     world.until(() => appendsOf(again).length === 1, 1000);
   });
 
-  test("has no earlier incarnation that a recording could bring back", () => {
+  test("is unaffected by replayed datagrams of its previous incarnation", () => {
     const [world, one, two] = DatagramWorld.pair(7);
     world.send(one, [append(1, 100)]);
     world.until(() => appendsOf(two).length === 1);
@@ -306,7 +306,7 @@ describe("a node that starts again", () => {
     expect(two.endpoint.connected(1)).toBe(true);
   });
 
-  test("is met again, whichever datagrams of the greeting are lost", () => {
+  test("reconnects even if handshake datagrams are lost", () => {
     for (const seed of upTo(40)) {
       const [world, , two] = DatagramWorld.pair(seed);
       world.vanish(1);
@@ -323,7 +323,7 @@ describe("a node that starts again", () => {
     }
   });
 
-  test("that goes in order is known to be gone at once", () => {
+  test("is immediately seen as disconnected when it shuts down gracefully", () => {
     const [world, one, two] = DatagramWorld.pair(8);
     two.endpoint.close(world.now, (to, datagrams) => {
       for (const datagram of datagrams) world.inject(to, datagram);
@@ -333,7 +333,7 @@ describe("a node that starts again", () => {
 });
 
 describe("unknown senders", () => {
-  test("change nothing: tens of thousands of datagrams that are replayed, forged, cut or damaged", () => {
+  test("cannot affect a node with 20,000 replayed, random, truncated or corrupt datagrams", () => {
     const [world, one, two] = DatagramWorld.pair(9);
     for (const number of upTo(30)) world.send(one, [append(number, number * 200), heartbeat({ to: 2, round: number })]);
     world.until(() => appendsOf(two).length === 30);
@@ -369,7 +369,7 @@ describe("unknown senders", () => {
     expect(appendsOf(two)).toEqual(upTo(31));
   });
 
-  test("that intercept every datagram and keep the fragments of some cannot make a node keep more than its limit", () => {
+  test("cannot exceed a node's reassembly memory limit with incomplete frames", () => {
     const limits = { assemblyBytesMax: 100_000, frameBytesMax: 50_000 };
     const [world, one, two] = DatagramWorld.pair(10, { limits });
     // The sender keeps to a larger limit: a peer that does not play by the rules.
@@ -391,7 +391,7 @@ describe("unknown senders", () => {
   });
 });
 
-test("a window of numbers takes each once, and none that it can no longer tell", () => {
+test("the replay window accepts each number once and rejects numbers that are too old", () => {
   const window = new NumberWindow();
   expect([5, 3, 5, 4, 3].map((number) => window.add(number))).toEqual([true, true, false, true, false]);
   expect([1, 2, 3, 4, 5, 6].map((number) => window.has(number))).toEqual([false, false, true, true, true, false]);

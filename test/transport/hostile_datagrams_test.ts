@@ -1,4 +1,4 @@
-/** What somebody can achieve who floods a node with datagrams: without a key and blind, or with a key and seeing everything. */
+/** Datagram floods from off-path and on-path attackers, with and without a cluster key. */
 import { describe, expect, test } from "bun:test";
 import { ByteWriter } from "../../src/lib/byte_writer.ts";
 import { seededRandom } from "../../src/lib/random.ts";
@@ -39,18 +39,18 @@ for (const [name, seal] of [
   describe(`twenty thousand hostile datagrams ${name}`, () => {
     const random = seededRandom(20);
     const kinds: Readonly<Record<string, (recording: readonly Uint8Array[]) => Uint8Array>> = {
-      "made up": () => noise(random),
-      "forged greetings": () => forgedHello(cluster, { from: 1, to: 2 }, random),
-      "of no session": () => {
+      "random bytes": () => noise(random),
+      "forged handshakes": () => forgedHello(cluster, { from: 1, to: 2 }, random),
+      "unknown session": () => {
         const head = { from: 1, to: 2, boot: random.integer(1, 2 ** 52), token: random.integer(1, 2 ** 52), number: 9 };
         return forged(cluster, head, writeBye);
       },
       truncated: (recording) => truncated(oneOf(recording, random.integer(0, recording.length - 1)), random),
-      "with a bit changed": (recording) => flipped(oneOf(recording, random.integer(0, recording.length - 1)), random),
+      "one bit flipped": (recording) => flipped(oneOf(recording, random.integer(0, recording.length - 1)), random),
       replayed: (recording) => oneOf(recording, random.integer(0, recording.length - 1)),
     };
     for (const [kind, make] of Object.entries(kinds)) {
-      test(`${kind}: nothing is delivered, nothing is kept, all are counted, and the cluster's own go on`, () => {
+      test(`${kind}: all are dropped and counted, no memory is retained, and peer traffic continues`, () => {
         const [world, one, two] = DatagramWorld.pair(20, {}, seal);
         for (let round = 1; round <= 30; round++) {
           world.send(one, [heartbeat({ to: 2, round }), appendOf(route, round * 200)]);
@@ -78,7 +78,7 @@ for (const [name, seal] of [
   });
 }
 
-describe("greetings by the thousand from a host that sees no datagrams", () => {
+describe("a handshake flood from an off-path attacker", () => {
   const floodPerMs = 12;
   const random = seededRandom(7);
   const calls = [2, 1].map((from) =>
@@ -98,7 +98,7 @@ describe("greetings by the thousand from a host that sees no datagrams", () => {
     }
   }
 
-  test("do not keep two nodes apart that start, whichever of them is flooded, or both", () => {
+  test("does not prevent two nodes from connecting, whether it targets one node or both", () => {
     for (const flooded of [[1], [2], [1, 2]]) {
       const world = new DatagramWorld(flooded.length);
       const one = world.start(1, [2]);
@@ -107,7 +107,7 @@ describe("greetings by the thousand from a host that sees no datagrams", () => {
     }
   });
 
-  test("do not part two that have met, nor keep one away that starts again", () => {
+  test("does not break an established session or block a restarted node from reconnecting", () => {
     const [world, one, two] = DatagramWorld.pair(3);
     const opened = two.counters.connectionsOpened;
     const end = world.now + 4000;
@@ -122,7 +122,7 @@ describe("greetings by the thousand from a host that sees no datagrams", () => {
     expect(two.received.map(roundOf)).toEqual([1]);
   });
 
-  test("are answered by fewer bytes than they have themselves, and datagrams of no session by next to none", () => {
+  test("is not amplified, and datagrams without a session get almost no response", () => {
     const [world, , two] = DatagramWorld.pair(4);
     const bytesFrom2 = (since: number): number =>
       world.recorded.slice(since).reduce((bytes, { to, datagram }) => bytes + (to === 1 ? datagram.length : 0), 0);
@@ -148,7 +148,7 @@ describe("greetings by the thousand from a host that sees no datagrams", () => {
   });
 });
 
-test("an unknown sender's datagram is read as far as its greeting, and not at all without one", () => {
+test("only the handshake section of an unknown sender's datagram is parsed", () => {
   const [world, , two] = DatagramWorld.pair(5);
   const head = { from: 1, to: 2, boot: 1, token: 0, number: 1 };
   const thousands = (writer: ByteWriter): void => {
@@ -167,7 +167,7 @@ test("an unknown sender's datagram is read as far as its greeting, and not at al
   expect(two.counters.greetingsReceived - greetingsReceived).toBe(1);
 });
 
-describe("unsealing costs more than all else", () => {
+describe("limits on decryption work", () => {
   /** A seal that counts what it unseals. */
   function counting(): Seal & { opened: number } {
     const seal = newSeal();
@@ -183,7 +183,7 @@ describe("unsealing costs more than all else", () => {
     };
   }
 
-  test("so what has come before is not unsealed, whole or damaged", () => {
+  test("duplicate datagrams are dropped before decryption, whether intact or corrupt", () => {
     const seal = counting();
     const [world, one, two] = DatagramWorld.pair(9, {}, seal);
     for (let round = 1; round <= 10; round++) {
@@ -202,7 +202,7 @@ describe("unsealing costs more than all else", () => {
     expect(two.counters.datagramsRepeated - datagramsRepeated).toBe(1000);
   });
 
-  test("so unknown senders get a share of each turn, and those of the peer that starts again are among them", () => {
+  test("unknown senders get a decryption budget per turn, and a restarted peer still reconnects", () => {
     const seal = counting();
     const [world, , two] = DatagramWorld.pair(10, {}, seal);
     const random = seededRandom(10);
@@ -229,8 +229,8 @@ describe("unsealing costs more than all else", () => {
   });
 });
 
-describe("a host that sees every datagram", () => {
-  test("and replays the calls of this incarnation under a key does not end it", () => {
+describe("an on-path attacker", () => {
+  test("cannot end an encrypted session by replaying its handshake", () => {
     const [world, one, two] = DatagramWorld.pair(6, {}, newSeal());
     const calls = recordingOf(world);
     for (let ms = 0; ms < 8000; ms += 4) {
@@ -249,7 +249,7 @@ describe("a host that sees every datagram", () => {
     return { boot: Number(view.getBigUint64(28)), token: Number(view.getBigUint64(36)) };
   }
 
-  test("crashes nothing without a key by a datagram with number 0", () => {
+  test("cannot crash a node that has no key by sending datagram number 0", () => {
     const [world, one, two] = DatagramWorld.pair(7);
     world.send(one, [heartbeat({ to: 2, round: 1 })]);
     world.until(() => two.received.length === 1);
@@ -258,7 +258,7 @@ describe("a host that sees every datagram", () => {
     expect(two.endpoint.connected(1)).toBe(true);
   });
 
-  test("cannot make a node keep more than its limit by frames that hold nothing", () => {
+  test("cannot exceed a node's reassembly memory limit with empty frames", () => {
     const limits = { assemblyBytesMax: 100_000, frameBytesMax: 50_000 };
     const [world, one, two] = DatagramWorld.pair(8, { limits });
     world.send(one, [heartbeat({ to: 2, round: 1 })]);
@@ -283,7 +283,7 @@ describe("a host that sees every datagram", () => {
   });
 });
 
-test("datagrams under other keys cost no key that is in use", () => {
+test("forged datagrams do not evict an active session key from the cache", () => {
   let derived = 0;
   class CountingKey extends ClusterKey {
     override datagramKey(...parameters: Parameters<ClusterKey["datagramKey"]>): Buffer {

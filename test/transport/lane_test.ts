@@ -1,4 +1,4 @@
-/** What waits to leave: its order, and what becomes of it when more is posted than can leave. */
+/** The send queue of a lane: overload and the expiry of frames. */
 import { expect, test } from "bun:test";
 import { Lane } from "../../src/transport/udp/lane.ts";
 
@@ -16,7 +16,7 @@ function shortLived(onGone: (isGivenUp: boolean) => void): Lane {
   });
 }
 
-test("where more is posted than can leave, frames still arrive whole", () => {
+test("an overloaded lane still delivers complete frames", () => {
   let arrived = 0;
   let givenUp = 0;
   const lane = shortLived((isGivenUp) => {
@@ -37,7 +37,7 @@ test("where more is posted than can leave, frames still arrive whole", () => {
   expect(arrived).toBeGreaterThan(4000 / pieces);
 });
 
-test("a frame whose pieces arrive is not given up, however long it takes", () => {
+test("a frame does not expire while its fragments keep arriving", () => {
   const ends: boolean[] = [];
   const lane = shortLived((isGivenUp) => ends.push(isGivenUp));
   lane.post(new Uint8Array(1800), 0);
@@ -50,7 +50,7 @@ test("a frame whose pieces arrive is not given up, however long it takes", () =>
   expect(ends).toEqual([false]);
 });
 
-test("a frame of which no further piece arrives is given up", () => {
+test("a frame expires when its fragments stop arriving", () => {
   const ends: boolean[] = [];
   const lane = shortLived((isGivenUp) => ends.push(isGivenUp));
   lane.post(new Uint8Array(1800), 0);
@@ -65,7 +65,7 @@ test("a frame of which no further piece arrives is given up", () => {
   expect(ends).toEqual([true]);
 });
 
-test("what was lost is given up with all else", () => {
+test("clearing a lane also drops frames that are awaiting retransmission", () => {
   const ends: boolean[] = [];
   const lane = shortLived((isGivenUp) => ends.push(isGivenUp));
   const piece = lane.express(new Uint8Array(20), 0);

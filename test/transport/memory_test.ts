@@ -38,8 +38,8 @@ function delivered(seed: number, faults: NetworkFaults): readonly number[] {
   return received.map(roundOf);
 }
 
-describe("the network in memory", () => {
-  test("moves nothing by itself, then one message at a time", () => {
+describe("the in-memory network", () => {
+  test("delivers messages only on request, one at a time", () => {
     const network = networkOf(1);
     const sender = network.attach(1);
     const received = collect(network.attach(2));
@@ -53,7 +53,7 @@ describe("the network in memory", () => {
     expect(received.map(roundOf)).toEqual([1, 2]);
   });
 
-  test("delivers answers in the same run", () => {
+  test("delivers responses within the same deliverAll call", () => {
     const network = networkOf(1);
     const one = network.attach(1);
     const two = network.attach(2);
@@ -64,7 +64,7 @@ describe("the network in memory", () => {
     expect(received.map(roundOf)).toEqual([7]);
   });
 
-  test("stops nodes that never fall silent", () => {
+  test("throws if nodes never stop sending", () => {
     const network = networkOf(1);
     const one = network.attach(1);
     const two = network.attach(2);
@@ -74,7 +74,7 @@ describe("the network in memory", () => {
     expect(() => network.deliverAll(100)).toThrow("never fall silent");
   });
 
-  test("drops, repeats and reorders with the given probabilities, and the same again from the same seed", () => {
+  test("drops, duplicates and reorders with the given probabilities, deterministically per seed", () => {
     const inOrder = Array.from({ length: 200 }, (_, round) => round);
     const none = { drop: 0, duplicate: 0, reorder: 0 };
     expect(delivered(1, none)).toEqual(inOrder);
@@ -98,7 +98,7 @@ describe("the network in memory", () => {
     expect(delivered(9, all).join() === delivered(10, all).join()).toBe(false);
   });
 
-  test("blocks one direction at a time, and loses what is in flight", () => {
+  test("blocks each direction separately and drops messages in flight", () => {
     const network = networkOf(1);
     const one = network.attach(1);
     const two = network.attach(2);
@@ -123,7 +123,7 @@ describe("the network in memory", () => {
     expect(byOne.map(roundOf)).toEqual([3, 5]);
   });
 
-  test("gives a node that is attached again what is still in flight, and its old transport is dead", () => {
+  test("delivers in-flight messages to a reattached node and disables its old transport", () => {
     const network = networkOf(1);
     const one = network.attach(1);
     const old = network.attach(2);
@@ -139,7 +139,7 @@ describe("the network in memory", () => {
     expect(after.map(roundOf)).toEqual([1]);
   });
 
-  test("passes the very objects where nothing is to be encoded", () => {
+  test("passes messages by reference when encoding is off", () => {
     const network = networkOf(1, false);
     const one = network.attach(1);
     const received = collect(network.attach(2));

@@ -1,4 +1,4 @@
-/** Which numbers have come, and how an acknowledgement tells it, against a set. */
+/** The window of received datagram numbers and its acknowledgements, compared with a Set. */
 import { expect, test } from "bun:test";
 import { ByteWriter } from "../../src/lib/byte_writer.ts";
 import { seededRandom } from "../../src/lib/random.ts";
@@ -21,7 +21,7 @@ for (const [seed, lost] of [
   [3, 0.2],
   [4, 0.9],
 ] as const) {
-  test(`tells of the newest numbers what has come, where ${lost * 100} % are lost`, () => {
+  test(`an acknowledgement reports which recent numbers arrived, at ${lost * 100}% loss`, () => {
     const random = seededRandom(seed);
     const window = new NumberWindow();
     const come = new Set<number>();
@@ -43,7 +43,7 @@ for (const [seed, lost] of [
   });
 }
 
-test("where nothing is missing an acknowledgement has no bits", () => {
+test("an acknowledgement has an empty bitmap when no number is missing", () => {
   const window = new NumberWindow();
   for (let number = 1; number <= 6000; number++) {
     window.add(number);

@@ -1,4 +1,4 @@
-/** Nodes that have nothing to tell each other stay connected, and say nothing about it in their logs. */
+/** Idle TCP peers stay connected, and reconnects do not flood the log. */
 import { expect, test } from "bun:test";
 import type { Logger } from "../../src/lib/logger.ts";
 import { ClusterKey } from "../../src/transport/mod.ts";
@@ -18,7 +18,7 @@ for (const [name, secret] of [
   ["without a key", null],
   ["with a key", "a secret of more than thirty-two bytes"],
 ] as const) {
-  test(`idle peers ${name} keep their connection for longer than an unknown host may be silent`, async () => {
+  test(`idle peers ${name} stay connected beyond the silence timeout`, async () => {
     const ports = { 1: await freePort(), 2: await freePort() };
     const events: string[] = [];
     const key = secret === null ? {} : { key: new ClusterKey(new TextEncoder().encode(secret)) };
@@ -36,7 +36,7 @@ for (const [name, secret] of [
   });
 }
 
-test("peers whose turns take longer than an unknown host may be silent prove their key to each other all the same", async () => {
+test("peers complete the key handshake even if their turns exceed the silence timeout", async () => {
   const ports = { 1: await freePort(), 2: await freePort() };
   const key = new ClusterKey(new TextEncoder().encode("a secret of more than thirty-two bytes"));
   const shared = { limits: { silenceTimeoutMs: 40 }, key };
@@ -54,7 +54,7 @@ test("peers whose turns take longer than an unknown host may be silent prove the
   two.close();
 });
 
-test("a released peer that hangs up on an idle connection is dialled again without a log line, and its end is logged", async () => {
+test("a peer that closes idle connections is redialled silently, and its shutdown is logged", async () => {
   const events: string[] = [];
   let accepted = 0;
   const server = await listenRaw({
@@ -74,7 +74,7 @@ test("a released peer that hangs up on an idle connection is dialled again witho
   node.close();
 });
 
-test("a node with another key is refused for as long as it calls, and reported once on each side", async () => {
+test("a node with the wrong key is rejected on every attempt and logged once on each side", async () => {
   const events: string[] = [];
   const ports = { 1: await freePort(), 2: await freePort() };
   const limits = { reconnectMinMs: 1, reconnectMaxMs: 1, drainTimeoutMs: 40 };
@@ -91,7 +91,7 @@ test("a node with another key is refused for as long as it calls, and reported o
   two.close();
 });
 
-test("a peer that hangs up on every message, as one of another cluster does, fills no log", async () => {
+test("a peer that disconnects on every message does not flood the log", async () => {
   const events: string[] = [];
   const ports = { 1: await freePort(), 2: await freePort() };
   const limits = { reconnectMinMs: 1, reconnectMaxMs: 1, drainTimeoutMs: 40 };

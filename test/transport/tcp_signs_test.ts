@@ -1,4 +1,4 @@
-/** Whoever reads a TCP connection tells so now and then: a way that is cut is noticed though the system says nothing. */
+/** A TCP receiver acknowledges data periodically, so the sender detects a broken path that the OS does not report. */
 import { expect, test } from "bun:test";
 import { connect, type Socket } from "node:net";
 import { ClusterKey } from "../../src/transport/mod.ts";
@@ -6,7 +6,7 @@ import { freePort } from "../helpers/free_port.ts";
 import { frameOf, heartbeat } from "./frames.ts";
 import { connectRaw, listenRaw, pause, portOf, tcpNode, until, withBarePeer, withNode2 } from "./tcp_world.ts";
 
-test("messages go to a new connection when the peer gives no sign any more that anything comes", async () => {
+test("the sender reconnects when the peer stops acknowledging received data", async () => {
   await withBarePeer({ limits: { drainTimeoutMs: 100 }, paused: false }, async (node, sockets) => {
     node.send([heartbeat({ to: 2, round: 0 })]);
     sockets[0]?.write(Uint8Array.of(0));
@@ -23,7 +23,7 @@ test("messages go to a new connection when the peer gives no sign any more that 
   });
 });
 
-test("a slow connection gets a longer time limit with each attempt, until it works", async () => {
+test("the timeout of a slow connection grows with each attempt until the connection works", async () => {
   const limits = { drainTimeoutMs: 100 };
   await withBarePeer({ limits, paused: false }, async (node, sockets) => {
     let known = 0;
@@ -43,7 +43,7 @@ test("a slow connection gets a longer time limit with each attempt, until it wor
   });
 });
 
-test("the handshake with a distant peer may take longer than the connect timeout", async () => {
+test("the handshake with a high-latency peer may take longer than the connect timeout", async () => {
   const key = new ClusterKey(new Uint8Array(32));
   const limits = { connectTimeoutMs: 100 };
   const port = await freePort();
@@ -66,7 +66,7 @@ test("the handshake with a distant peer may take longer than the connect timeout
   }
 });
 
-test("received bytes are acknowledged to peers, repeatedly, and to no unknown host", async () => {
+test("received bytes are acknowledged to peers but not to unknown hosts", async () => {
   await withNode2({ drainTimeoutMs: 40 }, async (_, port) => {
     const stranger = await connectRaw(port);
     const peer = await connectRaw(port);
@@ -83,7 +83,7 @@ test("received bytes are acknowledged to peers, repeatedly, and to no unknown ho
   });
 });
 
-test("a peer is reported as down when it refuses to reconnect, not when it only closes a connection", async () => {
+test("a peer is reported as down when it refuses a connection, not when it only closes one", async () => {
   const sockets: Socket[] = [];
   const server = await listenRaw({ port: 0, paused: false, onSocket: (socket) => sockets.push(socket) });
   const node = tcpNode({ self: 1, port: await freePort(), peers: { 2: portOf(server) }, limits: {} });

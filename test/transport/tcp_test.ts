@@ -43,8 +43,8 @@ transportConformance("TCP", async ({ clusterIdOf1 }) => {
   };
 });
 
-describe("connections over TCP", () => {
-  test("a peer that starts again is reached again", async () => {
+describe("TCP connections", () => {
+  test("the transport reconnects to a restarted peer", async () => {
     const ports = { 1: await freePort(), 2: await freePort() };
     const one = tcpNode({ self: 1, port: ports[1], peers: { 2: ports[2] } });
     await one.listen();
@@ -68,7 +68,7 @@ describe("connections over TCP", () => {
     one.close();
   });
 
-  test("a peer that hangs up at once is dialled with growing pauses, not in a busy loop", async () => {
+  test("a peer that disconnects immediately is redialled with exponential backoff", async () => {
     const dialer = async (reconnectMaxMs: number) => {
       let accepted = 0;
       const onSocket = (socket: { destroy(): void }): void => {
@@ -90,7 +90,7 @@ describe("connections over TCP", () => {
     expect(growing.accepted()).toBeLessThan(20); // 19 doubling pauses would outlast the test
   });
 
-  test("a busy port is an error that names it", async () => {
+  test("a port in use fails with an error that names the port", async () => {
     const server = await listenRaw({ port: 0, onSocket: () => undefined });
     const port = portOf(server);
     const node = tcpNode({ self: 1, port, peers: { 2: 1 } });
@@ -106,7 +106,7 @@ describe("connections over TCP", () => {
     server.close();
   });
 
-  test("a closed transport leaves its port free, and may be closed at any time", async () => {
+  test("close releases the port and is safe to call at any time", async () => {
     const port = await freePort();
     tcpNode({ self: 1, port, peers: {} }).close();
     const sockets: Socket[] = [];
@@ -127,8 +127,8 @@ describe("connections over TCP", () => {
   });
 });
 
-describe("what is sent over TCP", () => {
-  test("is dropped, not queued, for a peer that does not read; whole frames arrive when it does", async () => {
+describe("sending over TCP", () => {
+  test("messages beyond the queue limit are dropped for a stalled peer, and queued frames stay intact", async () => {
     const limits = { frameBytesMax: 256 * 1024, sendQueueBytesMax: 1024 * 1024, drainTimeoutMs: 60_000 };
     await withBarePeer({ limits, paused: true }, async (node, [socket]) => {
       const message = appendOf({ group: 0, from: 1, to: 2 }, 90_000, 10_000);
@@ -158,7 +158,7 @@ describe("what is sent over TCP", () => {
     });
   });
 
-  test("a heartbeat leaves before the entries that wait, and even when there is no room for more of them", async () => {
+  test("heartbeats overtake queued entries and are accepted even when the queue is full", async () => {
     const limits = { frameBytesMax: 1024 * 1024, sendQueueBytesMax: 4 * 1024 * 1024, drainTimeoutMs: 60_000 };
     await withBarePeer({ limits, paused: true }, async (node, [socket]) => {
       const message = appendOf({ group: 0, from: 1, to: 2 }, 10_000, 700_000, 20_000);
@@ -188,7 +188,7 @@ describe("what is sent over TCP", () => {
     });
   });
 
-  test("is limited within one call too", async () => {
+  test("the send queue limit also applies within a single send call", async () => {
     const limits = { frameBytesMax: 64 * 1024, sendQueueBytesMax: 128 * 1024 };
     await withBarePeer({ limits, paused: true }, async (node) => {
       node.send(Array.from({ length: 1000 }, () => appendOf({ group: 0, from: 1, to: 2 }, 10_000)));
@@ -199,7 +199,7 @@ describe("what is sent over TCP", () => {
     });
   });
 
-  test("goes to a new connection when the old one has been stuck for too long", async () => {
+  test("a connection that stalls beyond the drain timeout is replaced", async () => {
     const limits = { drainTimeoutMs: 100, frameBytesMax: 1024 * 1024, sendQueueBytesMax: 1024 * 1024 };
     await withBarePeer({ limits, paused: true }, async (node, sockets) => {
       const message = appendOf({ group: 0, from: 1, to: 2 }, 500_000);
@@ -214,7 +214,7 @@ describe("what is sent over TCP", () => {
     });
   });
 
-  test("stays on the connection while the peer reads, however rarely there is anything to send", async () => {
+  test("a mostly idle connection is kept while the peer keeps reading", async () => {
     await withBarePeer({ limits: { drainTimeoutMs: 40 }, paused: false }, async (node, sockets) => {
       let received = 0;
       sockets[0]?.on("data", (chunk) => (received += chunk.length));
@@ -227,7 +227,7 @@ describe("what is sent over TCP", () => {
     });
   });
 
-  test("stays on a connection that moves slowly, for as long as it moves", async () => {
+  test("a slow connection is kept while it makes progress", async () => {
     const limits = { drainTimeoutMs: 1000, sendQueueBytesMax: 32 * 1024 * 1024 };
     await withBarePeer({ limits, paused: true }, async (node, sockets) => {
       const [socket] = sockets;
@@ -248,7 +248,7 @@ describe("what is sent over TCP", () => {
     });
   }, 30_000);
 
-  test("is nothing once the transport is closed: it does not dial again", async () => {
+  test("a closed transport does not reconnect", async () => {
     const limits = { reconnectMinMs: 1, reconnectMaxMs: 1 };
     await withBarePeer({ limits, paused: false }, async (node, sockets) => {
       node.close();
@@ -258,7 +258,7 @@ describe("what is sent over TCP", () => {
     });
   });
 
-  test("is dropped and reported when its frame is above the limit, and nothing else suffers", async () => {
+  test("an oversized frame is dropped and logged without affecting other messages", async () => {
     const events: string[] = [];
     const logger = { log: (level: string, event: string) => void events.push(`${level}: ${event}`) };
     const ports = { 1: await freePort(), 2: await freePort() };
@@ -282,19 +282,19 @@ describe("what is sent over TCP", () => {
   });
 });
 
-describe("unknown hosts on the port", () => {
+describe("inbound connections from unknown hosts", () => {
   const append = frameOf(appendOf({ group: 0, from: 1, to: 2 }, 1000));
 
   const hostile: Readonly<Record<string, Uint8Array>> = {
     "an HTTP request": new TextEncoder().encode(`GET / HTTP/1.1\r\nHost: ${host}\r\nAccept: */*\r\n\r\n`),
     zeros: new Uint8Array(1000),
-    "a giant length": changed(append, 0, 0x7f),
-    "a damaged cluster id": changed(append, 25, 0x01),
-    "a damaged head": changed(append, 46, 0x01),
-    "a damaged payload": changed(append, append.length - 5, 0x80),
+    "an oversized length": changed(append, 0, 0x7f),
+    "a corrupt cluster id": changed(append, 25, 0x01),
+    "a corrupt message header": changed(append, 46, 0x01),
+    "a corrupt payload": changed(append, append.length - 5, 0x80),
   };
   for (const [what, bytes] of Object.entries(hostile)) {
-    test(`are cut off and counted: ${what}`, () =>
+    test(`invalid input is counted and closes the connection: ${what}`, () =>
       withNode2({}, async (node, port) => {
         const received = collect(node);
         const client = await connectRaw(port);
@@ -306,7 +306,7 @@ describe("unknown hosts on the port", () => {
       }));
   }
 
-  test("lose nothing that they said rightly before", () =>
+  test("valid frames that precede invalid input are delivered", () =>
     withNode2({}, async (node, port) => {
       const received = collect(node);
       const client = await connectRaw(port);
@@ -316,7 +316,7 @@ describe("unknown hosts on the port", () => {
       expect(node.counters.framesForeign).toBe(1);
     }));
 
-  test("may leave in the middle of a frame", () =>
+  test("a disconnect in the middle of a frame does not affect the node", () =>
     withNode2({}, async (node, port) => {
       const received = collect(node);
       for (const length of [1, 43, 44, 100, append.length - 1]) {
@@ -327,7 +327,7 @@ describe("unknown hosts on the port", () => {
       await expectAlive(node, port, received);
     }));
 
-  test("are cut off when a frame stays incomplete, and kept while they are silent", () =>
+  test("a connection with an incomplete frame times out, but an idle connection stays open", () =>
     withNode2({ silenceTimeoutMs: 100 }, async (node, port) => {
       const received = collect(node);
       const mute = await connectRaw(port);
@@ -344,7 +344,7 @@ describe("unknown hosts on the port", () => {
       expect(mute.closed).toBe(false);
     }));
 
-  test("may take their time between frames, and then again within one", () =>
+  test("idle time between frames does not count toward the frame timeout", () =>
     withNode2({ silenceTimeoutMs: 600 }, async (node, port) => {
       const received = collect(node);
       const client = await connectRaw(port);
@@ -356,7 +356,7 @@ describe("unknown hosts on the port", () => {
       await until(() => received.length === 2);
     }));
 
-  test("cannot take all the room: a thousand idle connections, and the peer still gets through", () =>
+  test("a thousand idle connections do not lock out a peer", () =>
     withNode2({}, async (node, port) => {
       const received = collect(node);
       const peer = await connectRaw(port);
@@ -374,7 +374,7 @@ describe("unknown hosts on the port", () => {
       for (const { socket } of idle) socket.destroy();
     }));
 
-  test("a second connection of a peer ends the first, and a connection speaks for one peer only", async () => {
+  test("a peer's second connection replaces the first, and each connection is bound to one peer", async () => {
     const port = await freePort();
     const node = tcpNode({ self: 2, port, peers: { 1: await freePort(), 3: await freePort() } });
     const received = collect(node);
@@ -393,7 +393,7 @@ describe("unknown hosts on the port", () => {
     node.close();
   });
 
-  test("hear nothing from us, and a peer only that something has come", () =>
+  test("an inbound connection receives nothing except acknowledgements", () =>
     withNode2({}, async (node, port) => {
       const client = await connectRaw(port);
       let heard = 0;
@@ -422,7 +422,7 @@ async function expectAlive(node: TcpTransport, port: number, received: readonly 
   client.socket.destroy();
 }
 
-test("M10: what a member that is not known here yet says is delivered, and answered once it is known", async () => {
+test("M10: messages from an unknown member are delivered, and responses are sent once it is added", async () => {
   const ports = { 1: await freePort(), 2: await freePort() };
   const one = tcpNode({ self: 1, port: ports[1], peers: { 2: ports[2] } });
   const two = tcpNode({ self: 2, port: ports[2], peers: {} });
@@ -447,7 +447,7 @@ test("M10: what a member that is not known here yet says is delivered, and answe
   }
 });
 
-test("a peer that has left is given up after a while, and one that has moved is dialled where it is now", async () => {
+test("a moved peer is dialled at its new address, and a removed peer is eventually disconnected", async () => {
   const ports = { 1: await freePort(), 2: await freePort(), moved: await freePort() };
   const limits = { farewellMs: 0, silenceTimeoutMs: 40, drainTimeoutMs: 40 };
   const one = tcpNode({ self: 1, port: ports[1], peers: { 2: ports[2] }, limits });

@@ -1,4 +1,4 @@
-/** Rule X4 on a connection: a frame that only a newer program understands costs that frame. */
+/** Rule X4 over TCP: a frame from a newer version is skipped, and the connection stays open. */
 import { expect, test } from "bun:test";
 import { crc32 } from "../../src/lib/checksum.ts";
 import { freePort } from "../helpers/free_port.ts";
@@ -6,7 +6,7 @@ import { collect } from "./conformance.ts";
 import { frameOf, heartbeat, roundOf } from "./frames.ts";
 import { connectRaw, tcpNode, until } from "./tcp_world.ts";
 
-test("X4 a message that only a newer proa knows is counted, and what follows it is heard", async () => {
+test("X4 an unknown message kind is counted and skipped, and later messages are delivered", async () => {
   const port = await freePort();
   const node = tcpNode({ self: 2, port, peers: { 1: await freePort() } });
   await node.listen();

@@ -32,7 +32,7 @@ for (const mtu of [16 * 1024, 1200]) {
 }
 
 describe("UDP", () => {
-  test("a busy port is an error that names it", async () => {
+  test("a port in use fails with an error that names the port", async () => {
     const port = await freePort();
     const first = udpNode({ self: 1, port, peers: { 2: 1 } });
     await first.listen();
@@ -46,7 +46,7 @@ describe("UDP", () => {
     first.close();
   });
 
-  test("a peer that starts again is reached again", async () => {
+  test("the transport reconnects to a restarted peer", async () => {
     const ports = { 1: await freePort(), 2: await freePort() };
     const one = udpNode({ self: 1, port: ports[1], peers: { 2: ports[2] } });
     await one.listen();
@@ -64,7 +64,7 @@ describe("UDP", () => {
     one.close();
   });
 
-  test("datagrams to a closed port, and those of unknown senders, do no harm", async () => {
+  test("datagrams to a closed port or from unknown senders do not disrupt delivery", async () => {
     const ports = { 1: await freePort(), 2: await freePort(), 3: await freePort() };
     const one = udpNode({ self: 1, port: ports[1], peers: { 2: ports[2], 3: ports[3] } });
     const two = udpNode({ self: 2, port: ports[2], peers: { 1: ports[1] } });
@@ -81,7 +81,7 @@ describe("UDP", () => {
     two.close();
   });
 
-  test("a message to several peers reaches those that listen", async () => {
+  test("a batch sent to several addresses reaches the listening peer despite closed ports", async () => {
     const arrived = new Set<number>();
     const target = await openUdp({ hostname: host, port: 0, receive: (datagram) => arrived.add(datagram[0] ?? 0) });
     const nobody = { address: host, port: await freePort() };
@@ -99,7 +99,7 @@ describe("UDP", () => {
     target.close();
   });
 
-  test("what the system refuses holds back no others, and is reported where it is too large", async () => {
+  test("a datagram rejected by the OS does not block others, and is reported if oversized", async () => {
     const arrived: number[] = [];
     const target = await openUdp({ hostname: host, port: 0, receive: (datagram) => arrived.push(datagram.length) });
     const tooLarge: number[] = [];
@@ -116,7 +116,7 @@ describe("UDP", () => {
     target.close();
   });
 
-  test("a node whose system refuses its datagrams sends smaller ones", async () => {
+  test("a node reduces its datagram size when the OS rejects its datagrams", async () => {
     const ports = { 1: await freePort(), 2: await freePort() };
     const one = udpNode({ self: 1, port: ports[1], peers: { 2: ports[2] }, mtu: 70_000 });
     const two = udpNode({ self: 2, port: ports[2], peers: { 1: ports[1] } });
@@ -134,7 +134,7 @@ describe("UDP", () => {
     two.close();
   });
 
-  test("a node that is always late with its own messages still acknowledges those of others", async () => {
+  test("a node acknowledges peers even while busy sending", async () => {
     const ports = { 1: await freePort(), 2: await freePort(), 3: await freePort() };
     const limits = { resendMinMs: 20_000, resendMaxMs: 20_000, ackDelayMs: 5 };
     const one = udpNode({ self: 1, port: ports[1], peers: { 2: ports[2] }, limits });
@@ -157,7 +157,7 @@ describe("UDP", () => {
     for (const node of [one, two, three]) node.close();
   });
 
-  test("a peer that has left is reached for as long as it takes to tell it, then neither called nor heard", async () => {
+  test("a removed peer stays reachable for a grace period and is then ignored", async () => {
     const ports = { 1: await freePort(), 2: await freePort() };
     const one = udpNode({ self: 1, port: ports[1], peers: { 2: ports[2] }, limits: { farewellMs: 200 } });
     const two = udpNode({ self: 2, port: ports[2], peers: { 1: ports[1] } });

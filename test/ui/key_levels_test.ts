@@ -1,11 +1,11 @@
-/** Keys as a tree: a folder of any size costs one request more, and bytes sort as bytes. */
+/** The key tree: a folder of any size costs at most one extra request, and keys are handled as bytes. */
 import { expect, test } from "bun:test";
 import { afterPrefix, bytesOfText, hexDump, percentEncoded, shownText } from "../../src/ui/page/bytes.ts";
 import { levelBelow, type Source, sourceOf } from "../../src/ui/page/key_levels.ts";
 
 const items = (keys: readonly string[]) => keys.toSorted().map((key) => ({ key, mod_revision: 1 }));
 
-test("a level has keys and folders, and skips what is in them", async () => {
+test("a tree level lists keys and folders, and skips the contents of folders", async () => {
   const many = Array.from({ length: 5000 }, (_, at) => `b/${String(at).padStart(5, "0")}`);
   const all = sourceOf(items(["a", ...many, "b/c/d", "c", "d/e"]));
   let requests = 0;
@@ -21,13 +21,13 @@ test("a level has keys and folders, and skips what is in them", async () => {
   expect([more, requests]).toEqual([false, 2]);
 });
 
-test("a level with many keys ends at the limit", async () => {
+test("a tree level with many keys stops loading once the limit is reached", async () => {
   const keys = Array.from({ length: 1000 }, (_, at) => `k${String(at).padStart(4, "0")}`);
   const { entries, more } = await levelBelow(sourceOf(items(keys)), "k", 300);
   expect([entries.length, more]).toEqual([400, true]);
 });
 
-test("bytes are exact in addresses, and shown as text where they are", () => {
+test("keys are percent-encoded in URLs and displayed as text with escapes", () => {
   expect(percentEncoded(bytesOfText("a/ü <b>"))).toBe("a%2F%C3%BC%20%3Cb%3E");
   expect(shownText(bytesOfText("ü\n"))).toBe("ü\\n");
   expect(shownText("\xFF\0a")).toBe("\\xFF\\x00a");

@@ -4,7 +4,7 @@ import { sourceOf } from "../../src/ui/page/key_levels.ts";
 import { limitedTo, readableRanges } from "../../src/ui/page/key_ranges.ts";
 import { withLineEndings } from "../../src/ui/page/key_detail.tsx";
 
-test("an edit keeps the ending of every unchanged line", () => {
+test("an edit preserves the line ending of every unchanged line", () => {
   const mixed = "a\r\n\nb\r\r\nc\n";
   expect(withLineEndings("a\n\nb\n\nc\n", mixed)).toBe(mixed);
   expect(withLineEndings("A\n\nb\n\nC\n", mixed)).toBe("A\r\n\nb\r\r\nC\n");
@@ -14,7 +14,7 @@ test("an edit keeps the ending of every unchanged line", () => {
   expect(withLineEndings("a\r\nb", "")).toBe("a\nb");
 });
 
-test("a listing has each readable key once, and no other key", async () => {
+test("a listing contains each readable key once and no other keys", async () => {
   const read = { space: "default", access: "read" } as const;
   const ranges = readableRanges(
     [

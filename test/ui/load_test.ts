@@ -7,7 +7,7 @@ import { leader, sample, status } from "./samples.ts";
 const commits = (fast: number, slow: number): readonly number[] =>
   Array.from({ length: 18 }, (_, at) => (at < 3 ? 0 : at < 7 ? fast : fast + slow));
 
-test("rates are differences over the time of each node", () => {
+test("rates are computed from counter deltas over each node's uptime", () => {
   const before = sample([status(1), leader([], { load: { reads: 100, commits: commits(0, 0) } })]);
   const later = { uptime_ms: 12_000, revision: 1036 + 400 };
   const now = sample([status(1, later), leader([], { ...later, load: { reads: 700, commits: commits(98, 2) } })], {
@@ -21,7 +21,7 @@ test("rates are differences over the time of each node", () => {
   expect(slow).toBeGreaterThan(8);
 });
 
-test("a node that was started anew counts from its start, and without commits there is no latency", () => {
+test("rates and latencies are null for an interval in which the nodes restarted", () => {
   const before = sample([null, leader([], { load: { reads: 100, commits: commits(5, 0) } })]);
   const now = sample([
     status(1, { uptime_ms: 50 }),

@@ -1,4 +1,4 @@
-/** The codec of changes: round trips, and bytes that are not what they claim. */
+/** The codec for change queries and responses: round trips and corrupt input. */
 import { expect, test } from "bun:test";
 import { ByteWriter } from "../../src/lib/byte_writer.ts";
 import { seededRandom } from "../../src/lib/random.ts";
@@ -40,7 +40,7 @@ function written(write: (writer: ByteWriter) => void): Uint8Array {
   return writer.take();
 }
 
-test("queries and answers come back as they were", () => {
+test("change queries and responses round-trip", () => {
   for (const query of queries) {
     const encoded = written((writer) => {
       writeChanges(writer, query);
@@ -58,12 +58,12 @@ test("queries and answers come back as they were", () => {
   }
 });
 
-test("bounds that no key can have are refused", () => {
+test("a range bound above the key size limit is rejected", () => {
   const long = { ...(queries[0] as ChangesQuery), start: new Uint8Array(8194) };
   expect(() => written((writer) => writeChanges(writer, long))).toThrow("the start of the range has 8194 bytes");
 });
 
-test("damage is refused, or is another query", () => {
+test("corrupt queries and responses either decode or are rejected, and truncations are rejected", () => {
   const random = seededRandom(1);
   for (const query of queries) {
     const encoded = written((writer) => {

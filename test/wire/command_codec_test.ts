@@ -1,4 +1,4 @@
-/** Commands and results: their exact bytes, what is refused and with what words, and that no damage does more than be refused. */
+/** Commands and results: byte encodings, validation errors and corrupt input. */
 import { describe, expect, test } from "bun:test";
 import { Store } from "../../src/store/mod.ts";
 import { ByteReader } from "../../src/lib/byte_reader.ts";
@@ -68,8 +68,8 @@ function decode(commands: Uint8Array): TestCommand[] {
   return shown;
 }
 
-describe("the bytes of commands", () => {
-  test("are these, on every version that shares a log", () => {
+describe("command encoding", () => {
+  test("commands have a byte encoding that is stable across versions", () => {
     expect(hexOf(encodeCommands([put("k", "vv")]))).toBe("01" + "00" + "00000005" + "0001" + "6b" + "7676");
     expect(hexOf(encodeCommands([put("k", "v", 0)]))).toBe("01" + "01" + "00000004" + "0001" + "6b" + "76");
     expect(hexOf(encodeCommands([put("k", "v", 2 ** 32 + 7)]))).toBe(
@@ -88,7 +88,7 @@ describe("the bytes of commands", () => {
     expect(payloadVersion).toBe(1);
   });
 
-  test("come back as what was written", () => {
+  test("commands round-trip", () => {
     const commands: TestCommand[] = [
       put(bytes("key"), bytes("value")),
       put(bytes("key"), new Uint8Array()),
@@ -107,7 +107,7 @@ describe("the bytes of commands", () => {
     expect(check(encodeCommands(commands))).toBe(`${commands.length} ok`);
   });
 
-  test("a key that no server takes is refused when it is written", () => {
+  test("the encoder rejects an empty or oversized key", () => {
     const long = new Uint8Array(keyBytesMax + 1);
     const tooLong = thrown(() => encodeCommands([put(long, "v")]));
     expect(tooLong instanceof ProaError && tooLong.code).toBe("TOO_LARGE");
@@ -132,7 +132,7 @@ describe("the bytes of commands", () => {
 });
 
 describe("validateCommands", () => {
-  test("takes what is within the limits, to the byte", () => {
+  test("accepts keys and values exactly at the size limits", () => {
     expect(check(encodeCommands([put(new Uint8Array(keyBytesMax), new Uint8Array(limits.valueBytesMax))]))).toBe(
       "1 ok",
     );
@@ -141,7 +141,7 @@ describe("validateCommands", () => {
     );
   });
 
-  test("names the limit that is exceeded", () => {
+  test("reports which limit is exceeded", () => {
     expect(check(encodeCommands([put("a", ""), put("k", new Uint8Array(limits.valueBytesMax + 1))]))).toBe(
       "TOO_LARGE Cannot put: the value has 1048577 bytes, the limit is 1048576",
     );
@@ -162,7 +162,7 @@ describe("validateCommands", () => {
     });
   });
 
-  test("refuses what a log must never hold, and says which command", () => {
+  test("rejects an invalid command and reports its position", () => {
     const fine = encodeCommands([put("k", "v")]);
     const after = (command: Uint8Array): string => check(new Uint8Array([...fine, ...command]));
     expect(check(new Uint8Array())).toBe("INVALID_REQUEST Cannot write: the request holds no command");
@@ -188,7 +188,7 @@ describe("validateCommands", () => {
     }
   });
 
-  test("refuses lengths that do not add up", () => {
+  test("rejects inconsistent lengths", () => {
     const cases = [
       raw(1, 0, [0, 2, 1]), // the key goes beyond the body
       raw(1, 0, [0]), // no room for the key's length
@@ -209,7 +209,7 @@ describe("validateCommands", () => {
     expect(check(overlapping)).toContain("INVALID_REQUEST");
   });
 
-  test("any damage is refused or valid, and what is valid applies", () => {
+  test("accepts mutated input only if the store can apply it", () => {
     const random = seededRandom(7);
     const whole = encodeCommands([
       put("key", "value"),
@@ -232,7 +232,7 @@ describe("validateCommands", () => {
 });
 
 describe("payloadCursor", () => {
-  test("any damage is corrupt before the store changes", () => {
+  test("rejects a corrupt payload before the store changes", () => {
     const random = seededRandom(8);
     const whole = payloadOf([put("key", "value"), put("k", "", 0), del("key", 5), delRange("a", "b")]);
     const store = new Store();
@@ -264,14 +264,14 @@ describe("payloadCursor", () => {
   });
 });
 
-describe("results", () => {
+describe("command results", () => {
   const results: CommandResult[] = [
     { status: "ok", revision: 2, modRevision: 2, changed: 1 },
     { status: "preconditionFailed", revision: Number.MAX_SAFE_INTEGER, modRevision: 2 ** 32, changed: 0 },
     { status: "ok", revision: 5, modRevision: 0, changed: 0xffff_ffff },
   ];
 
-  test("have a fixed size and come back as what was written", () => {
+  test("have a fixed size and round-trip", () => {
     const writer = new ByteWriter();
     for (const result of results) writeResult(writer, result);
     expect(writer.length).toBe(results.length * resultBytes);
@@ -282,7 +282,7 @@ describe("results", () => {
     );
   });
 
-  test("any damage is corrupt or a result", () => {
+  test("either decode or are rejected as corrupt after random mutation", () => {
     const writer = new ByteWriter();
     for (const result of results) writeResult(writer, result);
     for (const bytes of damaged(writer.take(), seededRandom(9), 5000)) {
@@ -295,7 +295,7 @@ describe("results", () => {
   });
 });
 
-test("commands about single keys are told from others by their heads", () => {
+test("areOfSingleKeys identifies single-key commands from their headers", () => {
   const key = Uint8Array.of(1);
   const puts = new ByteWriter();
   writePut(puts, { key, value: new Uint8Array(70_000), ifRevision: 3, lease: 2 });

@@ -47,7 +47,7 @@ describe("a stream of frames", () => {
   const messages = sampleMessages(route);
   const stream = streamOf(messages);
 
-  test("reads the same however it is cut in two", () => {
+  test("decodes identically when split at any offset", () => {
     for (let cut = 0; cut <= stream.length; cut++) {
       const reader = new FrameReader(receiver, frameBytesMax);
       const read = [...feed(reader, stream.slice(0, cut)), ...feed(reader, stream.slice(cut))];
@@ -57,7 +57,7 @@ describe("a stream of frames", () => {
     }
   });
 
-  test("reads the same in pieces of any size", () => {
+  test("decodes identically for any chunk size", () => {
     const random = seededRandom(3);
     for (const largest of [1, 3, 43, 44, 45, 100, 1000]) {
       const reader = new FrameReader(receiver, frameBytesMax);
@@ -65,7 +65,7 @@ describe("a stream of frames", () => {
     }
   });
 
-  test("yields a message with the very byte that completes it, and says while it waits for one", () => {
+  test("yields a message on its last byte and reports a partial frame until then", () => {
     const reader = new FrameReader(receiver, frameBytesMax);
     const frame = streamOf([appendOf(route, 30)]);
     for (let i = 0; i < frame.length - 1; i++) {
@@ -76,7 +76,7 @@ describe("a stream of frames", () => {
     expect(reader.partial).toBe(false);
   });
 
-  test("costs no more than linear time for a large frame in tiny pieces", () => {
+  test("decodes a large frame from tiny chunks in linear time", () => {
     const message = appendOf(route, 3_000_000);
     const frame = streamOf([message]);
     // 300,000 pieces: copying the earlier bytes again for each would move 450 GB and time the test out.
@@ -84,14 +84,14 @@ describe("a stream of frames", () => {
   });
 });
 
-describe("memory", () => {
+describe("memory use and size limits", () => {
   test("a frame that fills its chunk is not copied", () => {
     const chunk = streamOf([appendOf(route, 100_000)]);
     const [message] = feed(new FrameReader(receiver, frameBytesMax), chunk);
     expect(payloadOf(message).buffer === chunk.buffer).toBe(true);
   });
 
-  test("a small payload does not keep a large chunk alive, not even through a view of a larger buffer", () => {
+  test("a small payload does not retain a large chunk or its backing buffer", () => {
     const small = appendOf(route, 10);
     const stream = streamOf([small, appendOf(route, 100_000)]);
     const [first] = feed(new FrameReader(receiver, frameBytesMax), stream);
@@ -106,7 +106,7 @@ describe("memory", () => {
     expect(second).toEqual(small);
   });
 
-  test("payloads are plain Uint8Arrays even where the socket gives Buffers", () => {
+  test("payloads are plain Uint8Arrays even if the socket provides Buffers", () => {
     for (const length of [10, 100_000]) {
       const [message] = feed(
         new FrameReader(receiver, frameBytesMax),
@@ -116,7 +116,7 @@ describe("memory", () => {
     }
   });
 
-  test("a length above the limit is refused before the frame is waited for", () => {
+  test("a length above the limit is rejected as soon as the header arrives", () => {
     const frame = streamOf([appendOf(route, 10)]);
     for (const length of [frameBytesMax - 3, 0x7fff_ffff, 0xffff_ffff]) {
       new DataView(frame.buffer).setUint32(0, length);
@@ -126,13 +126,13 @@ describe("memory", () => {
     }
   });
 
-  test("a frame of exactly the limit is taken, one byte more is not", () => {
+  test("a frame exactly at the limit is accepted, and one more byte is rejected", () => {
     const frame = streamOf([appendOf(route, 1000)]);
     expect(feed(new FrameReader(receiver, frame.length), frame).length).toBe(1);
     expect(() => feed(new FrameReader(receiver, frame.length - 1), frame)).toThrow("above the limit");
   });
 
-  test("a length that leaves no room for the head is corrupt", () => {
+  test("a length too short for the header is rejected as corrupt", () => {
     const frame = streamOf([appendOf(route, 10)]);
     for (const length of [0, 1, 40, 43]) {
       new DataView(frame.buffer).setUint32(0, length);
@@ -141,8 +141,8 @@ describe("memory", () => {
   });
 });
 
-describe("what is not ours", () => {
-  test("is told from the header alone", () => {
+describe("foreign data", () => {
+  test("a foreign frame is detected from its header alone", () => {
     const stranger = streamOf([appendOf(route, 1000)], otherClusterId).slice(0, frameHeaderBytes);
     for (const pieces of [[stranger], [stranger.slice(0, 20), stranger.slice(20)]]) {
       const reader = new FrameReader(receiver, frameBytesMax);
@@ -154,7 +154,7 @@ describe("what is not ours", () => {
     }
   });
 
-  test("does not lose the messages before it", () => {
+  test("messages before a foreign frame are still delivered", () => {
     const reader = new FrameReader(receiver, frameBytesMax);
     const good = appendOf(route, 10);
     reader.push(Uint8Array.of(...streamOf([good]), ...streamOf([good], otherClusterId)));
@@ -162,7 +162,7 @@ describe("what is not ours", () => {
     expect(reader.next()).toEqual({ kind: "foreign", reason: "cluster" });
   });
 
-  test("is never a message, however random bytes are cut", () => {
+  test("random bytes never decode to a message, for any chunk size", () => {
     const random = seededRandom(4);
     for (let round = 0; round < 200; round++) {
       const reader = new FrameReader(receiver, frameBytesMax);
@@ -171,7 +171,7 @@ describe("what is not ours", () => {
     }
   });
 
-  test("gives the memory of large chunks back at once, unless a payload lies in it", () => {
+  test("the reader frees a large chunk immediately unless a payload references it", () => {
     const reader = new FrameReader(receiver, frameBytesMax);
     const message = appendOf(route, 50_000);
     const whole = streamOf([message]).slice();

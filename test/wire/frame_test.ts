@@ -74,18 +74,18 @@ function badAppend(entries: readonly Entry[]): Uint8Array {
 
 describe("a frame", () => {
   sampleMessages(route).forEach((message, position) => {
-    test(`decodes to what was sent: sample ${position}, ${message.kind}`, () => {
+    test(`round-trips: sample ${position}, ${message.kind}`, () => {
       expect(fateOf(frameOf(message))).toEqual({ kind: "message", message });
     });
   });
 
-  test("is never longer than its bound", () => {
+  test("never exceeds frameBytesBound", () => {
     for (const message of [...sampleMessages(route), appendOf(route, ...new Array<number>(100).fill(1))]) {
       expect(frameOf(message).length).toBeLessThanOrEqual(frameBytesBound(message));
     }
   });
 
-  test("is laid out as documented, which other versions rely on", () => {
+  test("has the documented byte layout", () => {
     const frame = frameOf({ kind: "TimeoutNow", group: 3, directory: 9, from: 1, to: 2, term: 7 });
     const hex = [...frame].map((byte) => byte.toString(16).padStart(2, "0")).join("");
     expect(hex.slice(0, -8)).toBe(
@@ -103,7 +103,7 @@ describe("a frame", () => {
     );
   });
 
-  test("hands out payloads that are views of the received bytes", () => {
+  test("returns payloads as views of the received bytes", () => {
     const frame = frameOf(appendOf(route, 100));
     const decoded = fateOf(frame);
     if (decoded === "corrupt" || decoded.kind !== "message" || decoded.message.kind !== "AppendEntries")
@@ -111,7 +111,7 @@ describe("a frame", () => {
     expect(decoded.message.entries[0]?.payload.buffer === frame.buffer).toBe(true);
   });
 
-  test("cut short anywhere is corrupt", () => {
+  test("is rejected as corrupt if truncated at any offset", () => {
     for (const message of sampleMessages(route)) {
       const frame = frameOf(message);
       for (let length = 0; length < frame.length; length++) {
@@ -120,13 +120,13 @@ describe("a frame", () => {
     }
   });
 
-  test("with bytes behind its end is corrupt", () => {
+  test("is rejected as corrupt if it has trailing bytes", () => {
     for (const message of sampleMessages(route)) {
       expect(fateOf(Uint8Array.of(...frameOf(message), 0))).toBe("corrupt");
     }
   });
 
-  test("with any one bit flipped is corrupt or foreign, never a message", () => {
+  test("is rejected as corrupt or foreign if any single bit is flipped", () => {
     for (const message of sampleMessages(route)) {
       const frame = frameOf(message);
       for (let bit = 0; bit < frame.length * 8; bit++) {
@@ -139,7 +139,7 @@ describe("a frame", () => {
     }
   });
 
-  test("of random bytes is never a message", () => {
+  test("is never decoded from random bytes", () => {
     const random = seededRandom(1);
     for (let round = 0; round < 20_000; round++) {
       const bytes = Uint8Array.from({ length: random.integer(0, 200) }, () => random.integer(0, 255));
@@ -148,7 +148,7 @@ describe("a frame", () => {
     }
   });
 
-  test("with a valid checksum around random bytes decodes or is corrupt, and breaks nothing", () => {
+  test("either decodes or is rejected cleanly if mutated under a valid checksum", () => {
     const random = seededRandom(2);
     const seen = { corrupt: 0, message: 0, foreign: 0 };
     const samples = sampleMessages(route).map((message) => frameOf(message));
@@ -168,63 +168,63 @@ describe("a frame", () => {
   });
 });
 
-describe("a frame is foreign", () => {
+describe("foreign frames", () => {
   const heartbeat: Message = { kind: "Heartbeat", ...route, term: 1, commitIndex: 0, round: 1, session: 1 };
 
-  test("when it is of another protocol", () => {
+  test("a frame of another protocol is foreign", () => {
     expect(fateOf(changed(heartbeat, (view) => view.setUint16(4, 0x4745)))).toEqual({
       kind: "foreign",
       reason: "magic",
     });
   });
 
-  test("when it is of another version", () => {
+  test("a frame of another protocol version is foreign", () => {
     expect(fateOf(changed(heartbeat, (view) => view.setUint8(6, 1)))).toEqual({ kind: "foreign", reason: "version" });
   });
 
-  test("when it is of another cluster", () => {
+  test("a frame from another cluster is foreign", () => {
     expect(fateOf(frameOf(heartbeat, otherClusterId))).toEqual({ kind: "foreign", reason: "cluster" });
   });
 
-  test("when it is for another receiver", () => {
+  test("a frame addressed to another node is foreign", () => {
     expect(fateOf(frameOf({ ...heartbeat, to: 3 }))).toEqual({ kind: "foreign", reason: "receiver" });
   });
 
-  test("when its sender is unknown or the receiver itself", () => {
+  test("a frame from an unknown sender or from the receiver itself is foreign", () => {
     expect(fateOf(frameOf({ ...heartbeat, from: 4 }))).toEqual({ kind: "foreign", reason: "sender" });
     expect(fateOf(frameOf({ ...heartbeat, from: 0 }))).toEqual({ kind: "foreign", reason: "sender" });
     expect(fateOf(frameOf({ ...heartbeat, from: 2 }))).toEqual({ kind: "foreign", reason: "sender" });
   });
 });
 
-describe("behind a valid checksum, a frame is corrupt (rule L14)", () => {
+describe("validation of frames with a valid checksum (rule L14)", () => {
   const entry = (index: number, term: number, length = 4): Entry =>
     makeEntry({ index, term, kind: "commands", payload: makePayload(length) });
 
-  test("sanity: a batch put together by hand is taken when it is right", () => {
+  test("accepts a valid batch built by the test helper", () => {
     const fate = fateOf(badAppend([entry(10, 3), entry(11, 5)]));
     expect(fate !== "corrupt" && fate.kind === "message").toBe(true);
   });
 
-  test("when the term of an entry is above the message's", () => {
+  test("rejects an entry whose term is above the message term", () => {
     expect(fateOf(badAppend([entry(10, 6)]))).toBe("corrupt");
   });
 
-  test("when the term of an entry is below the previous one's", () => {
+  test("rejects an entry whose term is below the previous entry's term", () => {
     expect(fateOf(badAppend([entry(10, 2)]))).toBe("corrupt");
     expect(fateOf(badAppend([entry(10, 5), entry(11, 4)]))).toBe("corrupt");
   });
 
-  test("when an entry does not stand where its checksum says: a gap, or a change of order", () => {
+  test("rejects a gap or reordered entries by their checksums", () => {
     expect(fateOf(badAppend([entry(11, 4)]))).toBe("corrupt");
     expect(fateOf(badAppend([entry(11, 4), entry(10, 4)]))).toBe("corrupt");
   });
 
-  test("when the term of an entry is 2^53 or more", () => {
+  test("rejects an entry term of 2^53 or more", () => {
     expect(fateOf(badAppend([{ ...entry(10, 4), term: 2 ** 53 }]))).toBe("corrupt");
   });
 
-  test("when an index passes 2^53", () => {
+  test("rejects an index that reaches 2^53", () => {
     const append = appendOf(route, 0);
     if (append.kind !== "AppendEntries") throw new Error("not an append");
     const last: Message = {
@@ -241,18 +241,18 @@ describe("behind a valid checksum, a frame is corrupt (rule L14)", () => {
     expect(fateOf(beyond)).toBe("corrupt");
   });
 
-  test("when the previous entry is of a later term than the message", () => {
+  test("rejects a previous term above the message term", () => {
     const beyond = changed(appendOf(route), (_view, frame) => frame.set([6], frameHeaderBytes + 4));
     expect(fateOf(beyond)).toBe("corrupt");
   });
 
-  test("when a payload was damaged, though nothing else was", () => {
+  test("rejects a frame in which only a payload is corrupt", () => {
     const frame = frameOf(appendOf(route, 50));
     frame[frame.length - 1] = (frame[frame.length - 1] ?? 0) ^ 1;
     expect(fateOf(frame)).toBe("corrupt");
   });
 
-  test("when the payload lengths leave bytes over or ask for too many", () => {
+  test("rejects payload lengths that do not match the frame length", () => {
     for (const length of [49, 51, 0xffff_ffff]) {
       const frame = changed(appendOf(route, 50), (view, bytes) => view.setUint32(payloadStart(bytes) - 4 - 8, length));
       expect(fateOf(frame)).toBe("corrupt");
@@ -262,7 +262,7 @@ describe("behind a valid checksum, a frame is corrupt (rule L14)", () => {
     expect(fateOf(resealed(over))).toBe("corrupt");
   });
 
-  test("when the kind of a message or of an entry is unknown", () => {
+  test("rejects an unknown message or entry kind as corrupt or as from a newer version", () => {
     const append = appendOf(route);
     if (append.kind !== "AppendEntries") throw new Error("not an append");
     const noop = makeEntry({ index: 10, term: 4, kind: "noop", payload: makePayload(0) });
@@ -281,7 +281,7 @@ describe("behind a valid checksum, a frame is corrupt (rule L14)", () => {
     }
   });
 
-  test("X4: a batch ends before the first entry that a newer program has made, and says so", () => {
+  test("X4: truncates a batch before the first entry from a newer version and reports the reason", () => {
     const append = appendOf(route);
     if (append.kind !== "AppendEntries") throw new Error("not an append");
     const newer = encodeMembership(newMembership({ voters: [1] }));
@@ -298,7 +298,7 @@ describe("behind a valid checksum, a frame is corrupt (rule L14)", () => {
     });
   });
 
-  test("when a kind without entries has some, or only a payload", () => {
+  test("rejects entries or a payload in a message kind that has no entries", () => {
     const plain = frameOf(timeoutNow);
     const withPayload = Uint8Array.of(...plain, 1);
     new DataView(withPayload.buffer).setUint32(0, withPayload.length - 4);
@@ -309,7 +309,7 @@ describe("behind a valid checksum, a frame is corrupt (rule L14)", () => {
     expect(fateOf(resealed(withRow))).toBe("corrupt");
   });
 
-  test("when a field is negative, fractional, too large, of another type, missing or one too many", () => {
+  test("rejects a negative, fractional, oversized, mistyped, missing or extra field", () => {
     const bytesOfTerm = {
       negative: [0x92, 0xff, 9],
       fractional: [0x92, 0xcb, 0x3f, 0xf8, 0, 0, 0, 0, 0, 0, 9],
@@ -344,28 +344,28 @@ describe("behind a valid checksum, a frame is corrupt (rule L14)", () => {
     }
   });
 
-  test("when its head is longer than any message needs, however deep it nests", () => {
+  test("rejects an oversized or deeply nested message header", () => {
     const long = timeoutNowWithHead(new Array<number>(100_000).fill(0x9f));
     expect(() => decodeFrame(long, receiver)).toThrow("a head above the limit");
     expect(fateOf(timeoutNowWithHead(new Array<number>(250).fill(0x9f)))).toBe("corrupt");
   });
 });
 
-describe("a sender's mistake stops the sender", () => {
+describe("frame encoder assertions", () => {
   const first = makeEntry({ index: 10, term: 4, kind: "commands", payload: makePayload(1) });
   const append = appendOf(route);
   if (append.kind !== "AppendEntries") throw new Error("not an append");
 
-  test("when entries do not follow the previous one", () => {
+  test("the encoder throws if entries do not follow the previous index", () => {
     expect(() => frameOf({ ...append, previous: { index: 8, term: 3 }, entries: [first] })).toThrow("gap");
   });
 
-  test("when terms are out of order", () => {
+  test("the encoder throws if terms are out of order", () => {
     expect(() => frameOf({ ...append, previous: { index: 9, term: 5 }, entries: [first] })).toThrow("order");
     expect(() => frameOf({ ...append, term: 3, entries: [first] })).toThrow("order");
   });
 
-  test("when a number does not fit", () => {
+  test("the encoder throws if a number is out of range", () => {
     expect(() => frameOf({ ...append, commitIndex: 2 ** 53 })).toThrow("range");
     expect(() => frameOf({ ...append, commitIndex: 1.5 })).toThrow("range");
     expect(() => frameOf({ ...append, commitIndex: -1 })).toThrow("range");

@@ -1,4 +1,4 @@
-/** Commands and questions about leases: their exact bytes, what is refused and with what words. */
+/** Lease commands and queries: byte encodings, validation errors and corrupt input. */
 import { expect, test } from "bun:test";
 import { ByteReader } from "../../src/lib/byte_reader.ts";
 import { ByteWriter } from "../../src/lib/byte_writer.ts";
@@ -60,7 +60,7 @@ function check(...sent: readonly TestCommand[]): string {
   return result.ok ? "ok" : `${result.code} ${result.message}`;
 }
 
-test("commands have these bytes, and come back as what was written", () => {
+test("lease commands have the expected byte encoding and round-trip", () => {
   expect(hexOf(encodeCommands([lease({ kind: "grant", id: 7, ttlMs: 30_000 })]))).toBe(
     "08" + "00" + "00000011" + "01" + u53(7) + u53(30_000),
   );
@@ -72,13 +72,13 @@ test("commands have these bytes, and come back as what was written", () => {
   for (const command of commands) expect(decodeLease(bodyOf(command))).toEqual(command);
 });
 
-test("any damage of a command is refused, or is another command", () => {
+test("a mutated lease command either decodes or is rejected as corrupt", () => {
   for (const command of commands) {
     for (const body of damaged(bodyOf(command), random, 200)) accepts(() => decodeLease(body));
   }
 });
 
-test("what a client may not say is refused before it is written", () => {
+test("validation rejects leader-only lease commands and invalid TTLs from clients", () => {
   expect(check(...commands.slice(0, 4).map(lease))).toBe("ok");
   expect(check(lease({ kind: "expire", id: 1, renewal: 1 }))).toContain("only the leader may issue this command");
   expect(check(lease({ kind: "checkpoint", leases: [] }))).toContain("only the leader may issue this command");
@@ -103,7 +103,7 @@ test("what a client may not say is refused before it is written", () => {
   expect(result.ok ? "ok" : result.message).toContain("operation 9 on a lease");
 });
 
-test("results say which lease it is, or which is missing", () => {
+test("lease results identify the granted or missing lease", () => {
   const result = { status: "ok", revision: 1, modRevision: 0, changed: 0 } as const;
   const granted = { id: 7, ttlMs: 1000 };
   expect(readGranted({ ...result, body: grantedBody(granted) })).toEqual(granted);
@@ -114,7 +114,7 @@ test("results say which lease it is, or which is missing", () => {
   expect(leaseError("put", result)).toBe(null);
 });
 
-test("questions come back as what was asked, and ask for no more than a page", () => {
+test("lease queries round-trip, and their limit is capped at the page size", () => {
   const writer = new ByteWriter();
   const query = { id: 7, limit: 5, start: new Uint8Array([1, 2]) };
   writeLeaseQuery(writer, query);
@@ -123,7 +123,7 @@ test("questions come back as what was asked, and ask for no more than a page", (
   expect(decodeQuery(writer.take())).toEqual({ kind: "leases", after: 3, limit: leasesPageMax });
 });
 
-test("answers come back as what was written, and damage is found or is another answer", () => {
+test("lease responses round-trip, and mutated responses either decode or are rejected", () => {
   const view = { id: 7, ttlMs: 1000, remainingMs: 400, granted: 3, bound: true, keyCount: 2 };
   const found = { revision: 9, lease: view, keys: [new Uint8Array([1]), new Uint8Array([2, 3])], more: true };
   const gone = { revision: 9, lease: null, keys: [], more: false };

@@ -1,4 +1,4 @@
-/** Configurations as bytes: what was written comes back, and nothing else is ever taken for one. */
+/** The membership codec: valid configurations round-trip, and invalid encodings are rejected. */
 import { describe, expect, test } from "bun:test";
 import { CorruptError } from "../../src/lib/errors.ts";
 import { seededRandom } from "../../src/lib/random.ts";
@@ -34,13 +34,13 @@ function unchecked(
   ]);
 }
 
-describe("the codec of configurations", () => {
+describe("the membership codec", () => {
   for (const [what, membership] of [
     ["simple", simple],
     ["joint", sampleMembership],
-    ["the greatest id", newMembership({ voters: [0xffff_ffff] })],
+    ["maximum node id", newMembership({ voters: [0xffff_ffff] })],
   ] as const) {
-    test(`keeps a configuration: ${what}`, () => {
+    test(`round-trips a configuration: ${what}`, () => {
       const bytes = encodeMembership(membership);
       expect(decodeMembership(bytes)).toEqual(membership);
       expect(hexOf(bytes)).toBe(hexOf(unchecked(membership)));
@@ -50,42 +50,42 @@ describe("the codec of configurations", () => {
   const members = (count: number): number[] => Array.from({ length: count }, (_, position) => position + 1);
   const server = { id: 1, replicate: "a:1", service: "a:2" };
   const illegal: readonly (readonly [string, Partial<Membership>])[] = [
-    ["no voter", { voters: [], learners: [] }],
-    ["no voter but an outgoing one", { voters: [], outgoing: [1], learners: [] }],
-    ["a voter twice", { voters: [1, 1, 2] }],
-    ["voters out of order", { voters: [2, 1] }],
-    ["voter 0", { voters: [0, 1] }],
-    ["a voter that learns", { learners: [3] }],
-    ["an outgoing voter that learns already", { outgoing: [9] }],
-    ["somebody to learn next who does not leave", { outgoing: [4], learnersNext: [5] }],
-    ["somebody to learn next who stays a voter", { outgoing: [1], learnersNext: [1] }],
-    ["somebody to learn next without a change", { learnersNext: [4] }],
+    ["an empty voter set", { voters: [], learners: [] }],
+    ["a configuration with only outgoing voters", { voters: [], outgoing: [1], learners: [] }],
+    ["a duplicate voter", { voters: [1, 1, 2] }],
+    ["unsorted voters", { voters: [2, 1] }],
+    ["a voter with id 0", { voters: [0, 1] }],
+    ["a voter that is also a learner", { learners: [3] }],
+    ["an outgoing voter that is also a learner", { outgoing: [9] }],
+    ["a pending learner that is not an outgoing voter", { outgoing: [4], learnersNext: [5] }],
+    ["a pending learner that remains a voter", { outgoing: [1], learnersNext: [1] }],
+    ["a pending learner outside a joint configuration", { learnersNext: [4] }],
     ["a retired voter", { retired: [2] }],
     ["a retired learner", { retired: [9] }],
     ["a retired outgoing voter", { outgoing: [5], retired: [5] }],
-    ["the address of a stranger", { servers: [{ ...server, id: 8 }] }],
-    ["two addresses of one node", { servers: [server, server] }],
-    ["an endless address", { servers: [{ ...server, replicate: "x".repeat(301) }] }],
+    ["an address of a non-member", { servers: [{ ...server, id: 8 }] }],
+    ["two addresses for one node", { servers: [server, server] }],
+    ["an oversized address", { servers: [{ ...server, replicate: "x".repeat(301) }] }],
     ["a directory of a non-member", { directories: [{ id: 8, directory: 1 }] }],
-    ["two directories of one node", { directories: [1, 2].map((directory) => ({ id: 1, directory })) }],
-    ["a directory without a number", { directories: [{ id: 1, directory: 0 }] }],
+    ["two directories for one node", { directories: [1, 2].map((directory) => ({ id: 1, directory })) }],
+    ["a directory number of 0", { directories: [{ id: 1, directory: 0 }] }],
     ["65 members", { voters: members(60), learners: [61, 62, 63, 64, 65] }],
   ];
   for (const [what, change] of illegal) {
-    test(`M6: refuses ${what}, read or written`, () => {
+    test(`M6: rejects ${what} when encoding and decoding`, () => {
       const membership = { ...simple, ...change };
       expect(() => decodeMembership(unchecked(membership))).toThrow(CorruptError);
       expect(() => encodeMembership(membership)).toThrow("cannot encode a configuration");
     });
   }
 
-  test("refuses an address that is not UTF-8", () => {
+  test("rejects an address that is not UTF-8", () => {
     const bytes = unchecked({ ...simple, servers: [server] });
     bytes[bytes.length - 3] = 0xff;
     expect(() => decodeMembership(bytes)).toThrow("not UTF-8");
   });
 
-  test("X4: refuses a version that it does not know, and names it", () => {
+  test("X4: rejects an unknown version and names it in the error", () => {
     const bytes = encodeMembership(simple);
     for (const version of [0, 3]) {
       bytes[0] = version;
@@ -93,12 +93,12 @@ describe("the codec of configurations", () => {
     }
   });
 
-  test("reads what was written before directories had numbers", () => {
+  test("decodes version 1, which has no directory numbers", () => {
     const older = { ...sampleMembership, directories: [] };
     expect(decodeMembership(unchecked(older, 1))).toEqual(older);
   });
 
-  test("only ever refuses damaged bytes, or takes them for the one configuration that they are", () => {
+  test("accepts mutated bytes only if they are the canonical encoding of a configuration", () => {
     const random = seededRandom(7);
     for (const bytes of damaged(encodeMembership(sampleMembership), random, 2000)) {
       const taken = accepts(() => decodeMembership(bytes));

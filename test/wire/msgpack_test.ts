@@ -13,7 +13,7 @@ test("fields are packed in their shortest form", () => {
   expect(hexOf([2 ** 32, 2 ** 53 - 1])).toBe("92cf0000000100000000cf001fffffffffffff");
 });
 
-test("the library's decoder reads integers of every length as they were packed", () => {
+test("integers of every bit length round-trip through the library's decoder", () => {
   for (let bits = 0; bits < 53; bits++) {
     const fields = [2 ** bits, 2 ** (bits + 1) - 1];
     const reader = unpackFields(packFields(fields));

@@ -1,4 +1,4 @@
-/** Queries and answers: their exact bytes, what is refused and with what words, and that no damage does more than be refused. */
+/** Queries and responses: byte encodings, validation errors and corrupt input. */
 import { describe, expect, test } from "bun:test";
 import { Store } from "../../src/store/mod.ts";
 import { ByteReader } from "../../src/lib/byte_reader.ts";
@@ -53,7 +53,7 @@ function check(queries: Uint8Array): string {
 const state: KeyState = { value: bytes("value"), createRevision: 2, modRevision: 2 ** 40, version: 3, lease: 4 };
 
 describe("queries", () => {
-  test("have these bytes", () => {
+  test("a query has the expected byte encoding", () => {
     expect(hexOf(getBytes(bytes("key")))).toBe("01" + "00000003" + "6b6579");
     expect(hexOf(rangeBytes({ start: bytes("a"), end: bytes("b"), limit: 5, keysOnly: true }))).toBe(
       "02" + "0000000b" + "01" + "00000005" + "0001" + "61" + "0001" + "62",
@@ -61,7 +61,7 @@ describe("queries", () => {
     expect(hexOf(rangeBytes({}))).toBe("02" + "00000009" + "00" + "00000000" + "0000" + "0000");
   });
 
-  test("come back as what was written", () => {
+  test("a query round-trips", () => {
     expect(decodeQuery(getBytes(bytes("key")))).toEqual({ kind: "get", key: bytes("key"), revision: null });
     const ranges: RangeQuery[] = [
       { kind: "range", start: bytes("a"), end: bytes("b"), limit: 5, keysOnly: true, revision: null },
@@ -72,12 +72,12 @@ describe("queries", () => {
     expect(decodeQuery(rangeBytes({ end: new Uint8Array() }))).toEqual(decodeQuery(rangeBytes({ end: null })));
   });
 
-  test("a limit beyond 32 bits is no limit that anybody could reach", () => {
+  test("a limit above 32 bits is clamped, and a limit of 0 throws", () => {
     expect(decodeQuery(rangeBytes({ limit: 2 ** 40 }))).toEqual(decodeQuery(rangeBytes({ limit: 0xffff_ffff })));
     expect(() => rangeBytes({ limit: 0 })).toThrow("positive");
   });
 
-  test("are taken one by one from a batch", () => {
+  test("a cursor iterates over a batch one query at a time", () => {
     const first = getBytes(bytes("key"));
     const second = rangeBytes({ limit: 7 });
     const batch = joined(first, second);
@@ -93,7 +93,7 @@ describe("queries", () => {
       expect(accepts(() => new QueryCursor(broken).next())).toBe(false);
   });
 
-  test("names the limit that is exceeded", () => {
+  test("the error for an oversized key or bound names the limit", () => {
     const long = new Uint8Array(keyBytesMax + 2);
     expect(
       check(
@@ -110,7 +110,7 @@ describe("queries", () => {
     );
   });
 
-  test("what is no query is refused, and the refusal says which", () => {
+  test("a malformed query is rejected with its position in the request", () => {
     const fine = getBytes(bytes("k"));
     expect(check(new Uint8Array())).toBe("INVALID_REQUEST Cannot read: the request holds no query");
     expect(check(getBytes(bytes("k")).fill(0, 0, 1))).toContain("query 1 of the request: unknown kind 0");
@@ -127,7 +127,7 @@ describe("queries", () => {
       expect(check(joined(fine, query))).toContain("INVALID_REQUEST Cannot read query 2 of the request: ");
   });
 
-  test("any damage is refused or valid, and what is valid is answered", () => {
+  test("a mutated query passes validation only if the store can execute it", () => {
     const store = new Store();
     apply(store, put("key", "value"), put("other", "value"));
     const whole = joined(
@@ -145,7 +145,7 @@ describe("queries", () => {
   });
 });
 
-describe("answers", () => {
+describe("query responses", () => {
   const gets: GetAnswer[] = [
     { revision: 9, state },
     { revision: 2 ** 40, state: null },
@@ -182,7 +182,7 @@ describe("answers", () => {
     return writer.take();
   }
 
-  test("have these bytes", () => {
+  test("a response has the expected byte encoding", () => {
     const writer = new ByteWriter();
     const small = { value: bytes("v"), createRevision: 2, modRevision: 3, version: 4, lease: 5 };
     const stamps = "0000000000000002" + "0000000000000003" + "0000000000000004" + "0000000000000005";
@@ -200,14 +200,14 @@ describe("answers", () => {
     );
   });
 
-  test("come back as what was written, one behind the other", () => {
+  test("concatenated responses round-trip", () => {
     const reader = new ByteReader(written());
     expect(gets.map(() => readGetAnswer(reader))).toEqual(gets);
     expect(ranges.map(() => readRangeAnswer(reader))).toEqual(ranges);
     expect(reader.remaining).toBe(0);
   });
 
-  test("an item takes what rangeItemBytes says, and no value if only keys were asked for", () => {
+  test("rangeItemBytes matches the encoded size of an item, and keysOnly omits the value", () => {
     const writer = new ByteWriter();
     writeRangeAnswer(writer, { revision: 1, more: false, items: [] }, { keysOnly: false });
     const empty = writer.take().length;
@@ -221,7 +221,7 @@ describe("answers", () => {
     ]);
   });
 
-  test("a count or length that the bytes cannot hold is corrupt at once", () => {
+  test("a count or length that exceeds the input is rejected as corrupt", () => {
     const head = [0, 0, 0, 14, 0, 0, 0, 0, 0, 0, 0, 0, 9, 0];
     expect(accepts(() => readRangeAnswer(new ByteReader(Uint8Array.of(...head, 0, 0, 0, 0))))).toBe(true);
     expect(accepts(() => readRangeAnswer(new ByteReader(Uint8Array.of(...head, 0xff, 0xff, 0xff, 0xff))))).toBe(false);
@@ -234,7 +234,7 @@ describe("answers", () => {
     );
   });
 
-  test("any damage is corrupt or an answer", () => {
+  test("a mutated response either decodes or is rejected as corrupt", () => {
     for (const damagedBytes of damaged(written(), seededRandom(4), 5000)) {
       accepts(() => {
         const reader = new ByteReader(damagedBytes);

@@ -1,4 +1,4 @@
-/** Request and response frames: their exact bytes, errors on the way back, and that no damage does more than be refused. */
+/** Request and response frames: byte encodings, error responses and corrupt input. */
 import { describe, expect, test } from "bun:test";
 import { ByteWriter } from "../../src/lib/byte_writer.ts";
 import { CorruptError, ProaError } from "../../src/lib/errors.ts";
@@ -57,13 +57,13 @@ function changed(frame: Uint8Array, offset: number, value: number): Uint8Array {
 }
 
 describe("requests", () => {
-  test("have these bytes", () => {
+  test("a request has the expected byte encoding", () => {
     expect(hexOf(requestFrame(request, bytes("xy")))).toBe(
       "01" + "02" + "01" + "03" + "deadbeef" + "00000005" + "00001388" + "00000002" + "7879",
     );
   });
 
-  test("come back as what was written, the body as a view", () => {
+  test("a request round-trips, with its body as a view of the frame", () => {
     const headers: RpcRequestHeader[] = [
       request,
       { ...request, kind: "write", consistency: "linearizable", hops: 255 },
@@ -79,7 +79,7 @@ describe("requests", () => {
     }
   });
 
-  test("what this version does not know is corrupt, and its id can still be read", () => {
+  test("a request with an invalid header is rejected as corrupt, but its id stays readable", () => {
     const frame = requestFrame(request, bytes("body"));
     const broken = [
       changed(frame, 0, 2),
@@ -97,14 +97,14 @@ describe("requests", () => {
     expect(requestIdOf(new Uint8Array())).toBe(null);
   });
 
-  test("a write that is not linearizable is never written", () => {
+  test("the encoder rejects a non-linearizable write", () => {
     expect(() => requestFrame({ ...request, kind: "write" }, bytes(""))).toThrow("linearizable");
     expect(() => requestFrame({ ...request, hops: 256 }, bytes(""))).toThrow("hops");
   });
 });
 
 describe("responses", () => {
-  test("have these bytes", () => {
+  test("a response has the expected byte encoding", () => {
     expect(hexOf(responseFrame(response, bytes("xy")))).toBe(
       "01" +
         "01" +
@@ -118,7 +118,7 @@ describe("responses", () => {
     );
   });
 
-  test("come back as what was written, the body as a view", () => {
+  test("a response round-trips, with its body as a view of the frame", () => {
     for (const status of ["ok", "notApplied", "unknown", "invalid"] as const) {
       for (const leader of [null, 1]) {
         const header = { ...response, status, leader };
@@ -131,7 +131,7 @@ describe("responses", () => {
     }
   });
 
-  test("what this version does not know is corrupt", () => {
+  test("a response with an invalid header is rejected as corrupt", () => {
     const frame = responseFrame(response, bytes("body"));
     for (const broken of [
       changed(frame, 0, 0),
@@ -152,7 +152,7 @@ describe("errors in responses", () => {
     return decodeError(writer.take());
   }
 
-  test("come back whole", () => {
+  test("an error round-trips with all of its fields", () => {
     const errors = [
       new ProaError("NO_LEADER", "Cannot put: no leader is known", {
         hint: "wait for one: proa wait leader",
@@ -165,14 +165,14 @@ describe("errors in responses", () => {
     for (const error of errors) expect(roundTrip(error).toJSON()).toEqual(error.toJSON());
   });
 
-  test("a code of a newer version keeps its message, and silence about the outcome leaves it unknown", () => {
+  test("an unknown error code keeps its message, and a missing outcome defaults to unknown", () => {
     const error = decodeError(bytes('{"error":{"code":"BRAND_NEW","message":"Cannot put: news"}}'));
     expect(error.toJSON()).toEqual(new ProaError("INTERNAL", "Cannot put: news", { applied: "unknown" }).toJSON());
     expect(decodeError(bytes('{"error":{"code":"toString","message":"m"}}')).code).toBe("INTERNAL");
     expect(decodeError(bytes('{"error":{"code":"NO_LEADER","message":"m","applied":"no"}}')).applied).toBe("no");
   });
 
-  test("what is not an error object is corrupt", () => {
+  test("a body that is not an error object is rejected as corrupt", () => {
     const bodies = [
       "",
       "null",
@@ -194,7 +194,7 @@ describe("errors in responses", () => {
   });
 });
 
-test("any damage to a frame is corrupt or a frame", () => {
+test("a mutated frame either decodes or is rejected as corrupt", () => {
   const writer = new ByteWriter();
   writeResponseHeader(writer, response);
   writeError(writer, new ProaError("NO_LEADER", "Cannot put: no leader is known", { hint: "h", tried: ["a", "b"] }));

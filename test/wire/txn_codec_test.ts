@@ -5,7 +5,7 @@ import { seededRandom } from "../../src/lib/random.ts";
 import { writeDeleteRange, writePut } from "../../src/wire/mod.ts";
 import { txnProblem } from "../../src/wire/txn_codec.ts";
 
-test("a branch is rejected exactly if one of its puts lies in one of its deleted ranges", () => {
+test("a branch is rejected if and only if it puts a key inside one of its deleted ranges", () => {
   const random = seededRandom(1);
   const byte = (): number => random.integer(1, 40);
   const outcomes = new Set<boolean>();

@@ -77,7 +77,7 @@ test("closing after the linger timeout does not discard what the kernel still ho
     expect((await client.read()).length).toBeGreaterThan(mebibyte.length);
   }));
 
-test("a quiet stream is cancelled after its client has closed the connection", async () => {
+test("an idle stream is cancelled after its client has closed the connection", async () => {
   let isCancelled = false;
   const body = new ReadableStream<Uint8Array>({ cancel: () => void (isCancelled = true) });
   const fetch = () => Promise.resolve(new ServerResponse(body, { headers: { "transfer-encoding": "chunked" } }));

@@ -35,7 +35,7 @@ function holders(dropped: string[]): (name: string, address?: string) => InputHo
   });
 }
 
-test("a full budget drops the input with the oldest progress, and a trickle is no progress", () => {
+test("a full budget drops the input that has stalled longest, and a trickle does not count as progress", () => {
   const [budget, dropped] = [new InputBudget(80_000), [] as string[]];
   const holder = holders(dropped);
   const [slow, trickling] = [holder("slow"), holder("trickling")];
@@ -48,7 +48,7 @@ test("a full budget drops the input with the oldest progress, and a trickle is n
   expect([dropped, budget.bytesLeft]).toEqual([["trickling overloaded"], 15_000]);
 });
 
-test("only incomplete input without progress is late", () => {
+test("only incomplete input that makes no progress times out", () => {
   const [budget, dropped] = [new InputBudget(80_000), [] as string[]];
   const holder = holders(dropped);
   const [slow, trickling] = [holder("slow"), holder("trickling")];
@@ -139,7 +139,7 @@ for (const [what, flood] of Object.entries(floods))
     });
   });
 
-test("a body of many small chunks is taken in slices", () => {
+test("a body of many small chunks is processed in time slices", () => {
   const slice = TimeSlice.of(new PlainClient(() => "a"));
   while (!slice.isSpent());
   const input = new InputBuffer();
@@ -154,7 +154,7 @@ const stalls = {
 };
 
 for (const [what, stall] of Object.entries(stalls))
-  test(`WebSocket: ${what} that stays incomplete gives way to another message, and has a deadline`, () =>
+  test(`WebSocket: ${what} that stays incomplete is evicted for another message, and has a deadline`, () =>
     withServer({}, async ({ port, input }) => {
       const start = async (bytes: Buffer): Promise<RawClient> => {
         const client = await new RawClient(port).send(concat(handshake(), bytes));
@@ -172,7 +172,7 @@ for (const [what, stall] of Object.entries(stalls))
       expect([writer.isClosed, input.bytesLeft]).toEqual([false, 50_000]);
     }));
 
-test("incomplete gRPC calls give way to the call of another connection", () =>
+test("incomplete gRPC calls are evicted for a call on another connection", () =>
   withServer({}, async ({ port }) => {
     const start = grpcMessage(new Uint8Array(40_000)).subarray(0, 5000);
     const calls = times(10, (id) => concat(http2Frame([1, 4, id], putHeaders), http2Frame([0, 0, id], start)));
@@ -192,7 +192,7 @@ test("a body that its handler does not read counts against the budget", () =>
     expect(await client.read("received")).toContain(resetOf(1, 11));
   }));
 
-test("the rest of a body has a deadline after its request was answered", () =>
+test("the remainder of a body has a deadline after the response was sent", () =>
   withServer({ timeouts: { ...defaultTimeouts, sweepMs: 10, headMs: 10 } }, async ({ port }) => {
     const client = await new RawClient(port).send(httpRequest("PUT /", "abc").subarray(0, -1));
     expect(await client.read()).toMatch(/served.* 408 /s);

@@ -1,4 +1,4 @@
-/** What RFC 9112 and RFC 6455 ask of a server, byte for byte, and what happens to clients beyond the limit. */
+/** The byte-level server requirements of RFC 9112 and RFC 6455, and the handling of clients beyond the connection limit. */
 import { ServerResponse } from "../../../src/net/http/response.ts";
 import { expect, test } from "bun:test";
 import { connect, type Socket } from "node:net";
@@ -18,7 +18,7 @@ async function answers(port: number, text: string): Promise<readonly string[]> {
   });
 }
 
-test("requests that are sent ahead are each answered, in their order", () =>
+test("pipelined requests each get a response, in order", () =>
   withCluster(1, async (cluster) => {
     await cluster.leader();
     const { port } = cluster.one.service;
@@ -39,7 +39,7 @@ test("requests that are sent ahead are each answered, in their order", () =>
     ]);
   }));
 
-test("a health check needs no Host, and OPTIONS says what there is", () =>
+test("a health check needs no Host header, and OPTIONS lists the allowed methods", () =>
   withCluster(1, async (cluster) => {
     await cluster.leader();
     const { port } = cluster.one.service;
@@ -54,7 +54,7 @@ test("a health check needs no Host, and OPTIONS says what there is", () =>
     expect(allow).toBe("GET, PUT, DELETE, HEAD");
   }));
 
-test("HEAD has the headers of GET, and no length that GET does not have", () =>
+test("HEAD returns the same status, Content-Length and Content-Type as GET", () =>
   withCluster(1, async (cluster) => {
     await cluster.leader();
     const { url } = cluster.one;
@@ -72,7 +72,7 @@ test("HEAD has the headers of GET, and no length that GET does not have", () =>
     }
   }));
 
-test("what two readers could understand differently is refused, and ends the connection", () =>
+test("an ambiguous or malformed request is rejected and closes the connection", () =>
   withCluster(1, async (cluster) => {
     await cluster.leader();
     const { port } = cluster.one.service;
@@ -103,7 +103,7 @@ test("what two readers could understand differently is refused, and ends the con
     expect(cluster.one.node.view(0).revision).toBe(1);
   }));
 
-test("a client that asks to go on is told to, and one that has said all is still answered", () =>
+test("Expect: 100-continue is honored, and a half-closed client still gets its response", () =>
   withCluster(1, async (cluster) => {
     await cluster.leader();
     const socket = connect({ port: cluster.one.service.port, host: "127.0.0.1", allowHalfOpen: true });
@@ -115,7 +115,7 @@ test("a client that asks to go on is told to, and one that has said all is still
     expect(heard.text).toMatch(/\r\n\r\nHTTP\/1\.1 200 OK\r\n[^]*"revision":2/);
   }));
 
-test("a client that closes its side after its last request gets every answer, and the connection ends", () =>
+test("a client that half-closes after its last request gets every response before the connection closes", () =>
   withCluster(1, async (cluster) => {
     await cluster.leader();
     const { port } = cluster.one.service;
@@ -141,7 +141,7 @@ test("a client that closes its side after its last request gets every answer, an
     expect(kvs.map(({ key }) => key)).toEqual(["a", "b", "c", "e"]);
   }));
 
-test("a full server closes the client that has waited the longest, and refuses the next one only where all are busy", async () => {
+test("a full server closes the longest-idle connection, and rejects a client only if all are busy", async () => {
   const told = { closed: 0, refused: 0 };
   const release: (() => void)[] = [];
   const fetch: ServeOptions["fetch"] = ({ url }) =>

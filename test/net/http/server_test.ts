@@ -37,7 +37,7 @@ async function failure(act: () => Promise<unknown>): Promise<ProaError> {
   throw new Error("it did not fail");
 }
 
-test("a busy port is an error that names it", async () => {
+test("a busy port causes an error that names the port", async () => {
   const owner = createServer();
   await new Promise<void>((resolve) => {
     owner.listen(0, "127.0.0.1", resolve);
@@ -55,13 +55,13 @@ test("a busy port is an error that names it", async () => {
   await (await listen(address.port)).stop();
 });
 
-test("an address of another machine is an error that names it", async () => {
+test("a non-local address causes an error that names the address", async () => {
   const error = await failure(() => listen(0, "192.0.2.1"));
   expect(error.code).toBe("LOCAL_RESOURCE");
   expect(error.message).toBe("Cannot listen on 192.0.2.1:0: this machine has no such address");
 });
 
-test("stopping lets an answer under way leave, and takes nothing in", async () => {
+test("stopping completes in-flight responses and accepts no new requests", async () => {
   let release = (): void => undefined;
   let asked = false;
   const server = await listen(0, "127.0.0.1", async () => {
@@ -87,7 +87,7 @@ test("stopping lets an answer under way leave, and takes nothing in", async () =
   ).toBe("closed");
 });
 
-test("stopping tells open WebSockets so", async () => {
+test("stopping closes open WebSockets with code 1001", async () => {
   const server = await listen(0, "127.0.0.1", (_request, upgrade) =>
     Promise.resolve(upgrade({}) ?? new ServerResponse("ok")),
   );
@@ -104,7 +104,7 @@ test("stopping tells open WebSockets so", async () => {
   expect(await closed).toEqual([1001, "the node stops"]);
 });
 
-test("broken HTTP and random bytes never harm the node", () =>
+test("malformed HTTP and random bytes never harm the node", () =>
   withCluster(1, async (cluster) => {
     await cluster.leader();
     const { port } = cluster.one.service;
@@ -130,7 +130,7 @@ test("broken HTTP and random bytes never harm the node", () =>
     expect(cluster.one.node.view(0).revision).toBe(1);
   }));
 
-test("a path that was sent unfolded is refused or means what it folds to, and never another request", () =>
+test("a path with dot segments is rejected or normalized, and never becomes a different request", () =>
   withCluster(1, async (cluster) => {
     await cluster.leader();
     const { port } = cluster.one.service;
@@ -144,7 +144,7 @@ test("a path that was sent unfolded is refused or means what it folds to, and ne
     }
   }));
 
-test("a body that does not arrive is refused in time, or when another body needs its memory", () =>
+test("a stalled body is rejected at its deadline, or when another body needs its memory", () =>
   withCluster(
     1,
     async (cluster) => {
@@ -167,7 +167,7 @@ test("a body that does not arrive is refused in time, or when another body needs
     { receivingBytesMax: 1000 },
   ));
 
-test("a body that is only declared takes no room from other bodies", () =>
+test("a body that is declared but not sent reserves no memory from other bodies", () =>
   withCluster(
     1,
     async (cluster) => {
@@ -182,7 +182,7 @@ test("a body that is only declared takes no room from other bodies", () =>
     { receivingBytesMax: 1000 },
   ));
 
-test("clients that disconnect in the middle of a request harm no other", () =>
+test("a client that disconnects mid-request does not affect other clients", () =>
   withCluster(3, async (cluster) => {
     const { one } = cluster;
     await until(() => one.node.view(0).ready);
@@ -203,7 +203,7 @@ test("clients that disconnect in the middle of a request harm no other", () =>
     expect((await fetch(`${one.url}/v1/kv/after`, { method: "PUT", body: "v" })).status).toBe(200);
   }));
 
-test("a handshake is answered with the view of the node", () =>
+test("the WebSocket handshake response reports the current leader", () =>
   withCluster(1, async (cluster) => {
     await cluster.leader();
     const answer = await sendRaw(
@@ -220,7 +220,7 @@ test("a handshake is answered with the view of the node", () =>
     expect(answer.toLowerCase().includes("permessage-deflate")).toBe(false); // batches gain nothing by compression
   }));
 
-test("messages of one turn arrive one by one and in order, whatever their size, and before the connection is closed", async () => {
+test("messages sent in one turn arrive separately, in order and before the close, at any size", async () => {
   const sizes = Array.from({ length: 300 }, (_, i) => [20, 1, 0, 15_000, 17_000, 300_000][i % 6] ?? 0);
   const server = serve({
     hostname: "127.0.0.1",
@@ -261,7 +261,7 @@ test("messages of one turn arrive one by one and in order, whatever their size, 
   await server.stop();
 });
 
-test("bare line feeds in chunks, malformed trailers and a header of blanks get status 400", () =>
+test("bare line feeds in chunks, malformed trailers and a whitespace-only header get status 400", () =>
   withCluster(1, async (cluster) => {
     await cluster.leader();
     const bodies = ["1\na\r\n0\r\n\r\n", "1\r\na\n0\r\n\r\n", "1\r\na\r\n0\r\n\n", "0\r\nno field\r\n\r\n"];

@@ -1,4 +1,4 @@
-/** What one connection does with frames: windows, cancelled requests, and clients that break the rules. */
+/** Frame handling on one connection: flow control, cancelled requests and protocol violations. */
 import { expect, test } from "bun:test";
 import type { AnswerStream, Http2Handler } from "../../../src/net/http2/types.ts";
 import { AnswerFrames } from "../../../src/net/http2/answer_frames.ts";
@@ -38,7 +38,7 @@ async function connected(more = {}): Promise<{ readonly socket: FakeSocket; read
   return { socket, handler };
 }
 
-test("an answer waits for the windows of its stream and of its connection", async () => {
+test("a response is limited by both the stream window and the connection window", async () => {
   const { socket, handler } = await connected();
   socket.send("settings", 0, 0, new Uint8Array([0, 4, ...u32(20_000)]));
   socket.request(1);
@@ -68,7 +68,7 @@ test("consecutive small writes of a stream share a frame, within the frame size 
   expect(await socket.sent()).toEqual(["data 1 1400", "settings 0 0", "data 1 1"]);
 });
 
-test("a client that sends more than a window is granted more as it is read", async () => {
+test("a client whose request exceeds the window receives window updates as the data is read", async () => {
   const { socket, handler } = await connected();
   socket.request(1, false);
   for (let i = 0; i < 30; i++) socket.send("data", 1, i === 29 ? 1 : 0, new Uint8Array(16_000));
@@ -76,7 +76,7 @@ test("a client that sends more than a window is granted more as it is read", asy
   expect((await socket.sent()).every((frame) => frame.startsWith("windowUpdate"))).toBe(true);
 });
 
-test("a cancelled request counts until its work ends", async () => {
+test("a cancelled request counts toward the stream limit until its handler finishes", async () => {
   const { socket, handler } = await connected({ streamsMax: 1 });
   handler.works = true;
   socket.request(1);
@@ -89,14 +89,14 @@ test("a cancelled request counts until its work ends", async () => {
   expect(await socket.sent()).toEqual(["headers 5 0", "data 5 0", "headers 5 0!"]);
 });
 
-test("pings are answered at once, and frames of unknown kinds are passed over", async () => {
+test("a PING is acknowledged immediately, and a PRIORITY frame is ignored", async () => {
   const { socket } = await connected();
   socket.send("ping", 0, 0, new Uint8Array(8));
   socket.send("priority", 1, 0, new Uint8Array(5));
   expect(await socket.sent()).toEqual(["ping 0 8"]);
 });
 
-test("while a request runs, the answer to a ping leaves with what comes next, or soon", async () => {
+test("during a request, a PING ack is sent with the next frame or after a short delay", async () => {
   const { socket, handler } = await connected();
   socket.request(1);
   socket.send("ping", 0, 0, new Uint8Array(8));
@@ -110,7 +110,7 @@ test("while a request runs, the answer to a ping leaves with what comes next, or
   expect(seen).toEqual(["ping 0 8"]);
 });
 
-test("a client that breaks a rule is told which, and listened to no more", async () => {
+test("a protocol violation gets a GOAWAY with its error code and ends the connection", async () => {
   const broken: readonly [string, (socket: FakeSocket) => void][] = [
     ["goAway 0 1", (socket) => socket.send("data", 1, 0, none)],
     ["goAway 0 1", (socket) => socket.request(2)],
@@ -186,7 +186,7 @@ test("unread responses delay further reads until their streams time out", async 
   expect(socket.connection.heldBytes).toBe(0);
 });
 
-test("a stream with unread responses gets no window for more requests", async () => {
+test("a stream with unread responses gets no window updates", async () => {
   const { socket, handler } = await connected();
   socket.request(1, false);
   handler.streams[0]?.write(new Uint8Array(2 * 1024 * 1024));

@@ -1,4 +1,4 @@
-/** Broken frames of every kind, from a fixed seed: the server answers or ends the connection, keeps nothing, and throws nothing. */
+/** Malformed frames from a fixed seed: the server responds or closes the connection, and never leaks or throws. */
 import { expect, test } from "bun:test";
 import { GrpcHandler } from "../../../src/net/http2/mod.ts";
 import { encodeHeaders } from "../../../src/net/http2/hpack_encoder.ts";
@@ -17,7 +17,7 @@ const requests = ["/a/b", "/a/c", "/a/d"].map((path) =>
   ]),
 );
 
-test("broken frames leave the server as it was", () => {
+test("malformed frames neither crash the server nor leak streams or buffers", () => {
   const random = seededRandom(4711);
   const upTo = (max: number): number => Math.floor(random.next() * max);
   const receivingBytesMax = 1_000_000;

@@ -1,4 +1,4 @@
-/** Calls with one message each way, however their client cuts it. */
+/** Unary calls, however the client splits the message into frames. */
 import { expect, test } from "bun:test";
 import { defaultTimeouts } from "../../../src/net/http/limits.ts";
 import { encodeHeaders } from "../../../src/net/http2/hpack_encoder.ts";
@@ -44,7 +44,7 @@ async function taken(...parts: readonly Uint8Array[]): Promise<readonly string[]
   return [...seen, ...(await socket.sent())];
 }
 
-test("a message is the same in one piece, in many, and before an end of its own", async () => {
+test("a message is accepted in one frame, in several, or followed by an empty final frame", async () => {
   const whole = message("hello");
   const answered = ["hello", "headers 1 14", "data 1 10", "headers 1 14!"];
   const shown = (await taken(whole)).map((line) => line.replace(/^(headers 1) \d+/, "$1 14"));
@@ -56,7 +56,7 @@ test("a message is the same in one piece, in many, and before an end of its own"
     expect((await taken(...parts))[0]).toBe("hello");
 });
 
-test("no message, two messages and one that is too long are refused", async () => {
+test("a unary call with no message, two messages or an oversized message is rejected", async () => {
   for (const parts of [[new Uint8Array(0)], [Buffer.concat([message("a"), message("b")])], [message("12345678901")]]) {
     const [first, ...more] = await taken(...parts);
     expect(first).toMatch(/^headers 1 \d+!$/);
@@ -64,7 +64,7 @@ test("no message, two messages and one that is too long are refused", async () =
   }
 });
 
-test("a call whose message never begins has a deadline", async () => {
+test("a call times out if its message never starts", async () => {
   const methods = new Map([["/a/echo", { kind: "unary", call: () => undefined } as const]]);
   const handler = new GrpcHandler({ methods, messageBytesMax: 10, receivingBytesMax: 1000, admit: () => null });
   const socket = new FakeSocket(handler);

@@ -1,4 +1,4 @@
-/** Header blocks: the examples of RFC 7541, and what no encoder could have written. */
+/** Header blocks: the examples of RFC 7541, and malformed input. */
 import { expect, test } from "bun:test";
 import { HpackDecoder } from "../../../src/net/http2/hpack_decoder.ts";
 import { encodeHeaders } from "../../../src/net/http2/hpack_encoder.ts";
@@ -14,7 +14,7 @@ const shown = (from: HpackDecoder, hex: string): string =>
 
 const first = ":method: GET\n:scheme: http\n:path: /\n:authority: www.example.com";
 
-test("requests on one connection refer to the headers of those before (C.3 and C.4)", () => {
+test("the decoder resolves references to headers of earlier requests (C.3 and C.4)", () => {
   for (const [one, two, three] of [
     [
       "8286 8441 0f77 7777 2e65 7861 6d70 6c65 2e63 6f6d",
@@ -36,7 +36,7 @@ test("requests on one connection refer to the headers of those before (C.3 and C
   }
 });
 
-test("a full table forgets the oldest headers (C.6)", () => {
+test("a full dynamic table evicts the oldest headers (C.6)", () => {
   const connection = decoder(256);
   shown(
     connection,
@@ -48,7 +48,7 @@ test("a full table forgets the oldest headers (C.6)", () => {
   expect(() => connection.decode(bytes("c2"))).toThrow("invalid header table index");
 });
 
-test("what is encoded is decoded as it was, in any length", () => {
+test("header values of any length round-trip through the encoder and decoder", () => {
   const fields = ["", "x", "y".repeat(126), "z".repeat(127), "ä".repeat(300)].map((value) => ({
     name: "grpc-message",
     value,
@@ -57,7 +57,7 @@ test("what is encoded is decoded as it was, in any length", () => {
   expect(decoder().decode(encodeHeaders(all))).toMatchObject(all);
 });
 
-test("blocks that no encoder could have written are refused", () => {
+test("the decoder rejects malformed header blocks", () => {
   for (const [hex, reason] of [
     ["80", "invalid header table index"],
     ["ff ff ff ff ff ff 7f", "too large"],
@@ -72,7 +72,7 @@ test("blocks that no encoder could have written are refused", () => {
   expect(() => decoder(4096, 100).decode(bytes("82 82 82"))).toThrow("too many headers");
 });
 
-test("calls that say the same get the same list, whatever they say about what is not read", () => {
+test("header blocks that differ only in an ignored header decode to the same cached list", () => {
   const connection = new HpackDecoder({ tableBytes: 4096, listBytesMax: 4096, unread: "grpc-timeout" });
   const timeout = Buffer.from("grpc-timeout").toString("hex");
   const lists = ["82 40 03 61 62 63 01 78", "82 bf", "82 c0"].map((start, i) => {

@@ -1,4 +1,4 @@
-/** Fetches the certificate of a distant server. */
+/** Fetching the certificate of a slow server. */
 import { expect, test } from "bun:test";
 import type { AddressInfo } from "node:net";
 import { createServer } from "node:tls";
@@ -6,7 +6,7 @@ import { certificateOf } from "../../../src/net/tls/explain.ts";
 import { withSlowProxy } from "../../helpers/slow_proxy.ts";
 import { localNode, TestAuthority } from "./certificates.ts";
 
-test("waits for a certificate as long as the caller allows", async () => {
+test("fetching a server certificate respects the caller's timeout", async () => {
   const material = await (await TestAuthority.make()).issue("node", localNode);
   const server = createServer({ ...material }, (socket) => socket.on("error", () => undefined));
   await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));

@@ -1,4 +1,4 @@
-/** HTTP and WebSocket over TLS: what a handler learns of its client, and certificates that change while the server runs. */
+/** HTTP and WebSocket over TLS: the client identity that a handler receives, and certificate rotation. */
 import { expect, test } from "bun:test";
 import { request } from "node:https";
 import { connect as connectPlain } from "node:net";
@@ -66,7 +66,7 @@ function post({ port }: HttpServer, options: ConnectionOptions, body = "hello"):
   });
 }
 
-test("a handler is told who its client is", async () => {
+test("a handler receives the client's address and certificate", async () => {
   await withServer(async ({ server, clients }) => {
     expect(String(await post(server, { cert: ada.cert, key: ada.key }))).toBe("hello");
     const [client] = clients;
@@ -76,7 +76,7 @@ test("a handler is told who its client is", async () => {
   });
 });
 
-test("a certificate of a stranger counts for nothing, nor does none", async () => {
+test("a client with an untrusted certificate, or without a certificate, is anonymous", async () => {
   const mallory = await stranger.issue("client", { commonName: "ada" });
   await withServer(async ({ server, clients }) => {
     await post(server, { cert: mallory.cert, key: mallory.key });
@@ -86,7 +86,7 @@ test("a certificate of a stranger counts for nothing, nor does none", async () =
   });
 });
 
-test("large requests and answers pass whole", async () => {
+test("large requests and responses are transferred intact", async () => {
   const body = Buffer.alloc(6_000_000, "0123456789abcdefghijklmnopqrstuvwxyz").toString();
   await withServer(async ({ server }) => {
     expect(String(await post(server, {}, body)) === body).toBe(true);
@@ -104,7 +104,7 @@ function connected(options: ConnectionOptions): Promise<TLSSocket> {
   });
 }
 
-test("a new certificate holds from the next connection on, and open ones stay", async () => {
+test("a renewed certificate applies to new connections, and existing connections stay open", async () => {
   const renewed = await authority.issue("node", localNode);
   await withServer(async ({ server: { port }, credentials, clients }) => {
     const before = await connected({ port });
@@ -120,7 +120,7 @@ test("a new certificate holds from the next connection on, and open ones stay", 
   });
 });
 
-test("plain clients are served beside those with TLS where that is allowed, and cut off elsewhere", async () => {
+test("plaintext clients share the TLS port if allowed, and are disconnected otherwise", async () => {
   const ask = ({ port }: HttpServer): Promise<string> =>
     new Promise((resolve) => {
       let text = "";
@@ -139,7 +139,7 @@ test("plain clients are served beside those with TLS where that is allowed, and 
   });
 });
 
-test("a port without TLS tells a client at once that it speaks none", async () => {
+test("a TLS handshake with a plaintext port fails immediately", async () => {
   const server = (await currentRuntime()).serve({
     hostname: "127.0.0.1",
     port: 0,

@@ -1,4 +1,4 @@
-/** Nodes that speak to each other with TLS: everything that a transport must do, who is refused, and peers that speak plain TCP. */
+/** TLS between nodes: transport conformance, rejected peers, and plaintext peers. */
 import { describe, expect, test } from "bun:test";
 import { connect, type TLSSocket } from "node:tls";
 import type { Logger } from "../../../src/lib/logger.ts";
@@ -102,14 +102,14 @@ function listening(): { readonly logger: Logger; readonly reasons: string[] } {
 }
 
 describe("nodes with TLS", () => {
-  test("one in change and one without TLS meet, and so do two in change", async () => {
+  test("a node that is migrating to TLS connects to plaintext, migrating and TLS-only peers", async () => {
     const change = tlsOf({ acceptsPlain: true });
     await withPair({ 1: { tls: change }, 2: {} }, expectMeeting);
     await withPair({ 1: { tls: change }, 2: { tls: tlsOf({ acceptsPlain: true }) } }, expectMeeting);
     await withPair({ 1: { tls: change }, 2: { tls: tlsOf() } }, expectMeeting);
   });
 
-  test("the certificate of a client opens no replicate port", async () => {
+  test("the replication port rejects a client certificate", async () => {
     const { logger, reasons } = listening();
     const ada = await authority.issue("client", { commonName: "ada", hosts: ["127.0.0.1"] });
     await withPair({ 1: { tls: tlsOf({ material: ada }) }, 2: { tls: tlsOf(), logger } }, async (_one, two) => {
@@ -119,7 +119,7 @@ describe("nodes with TLS", () => {
     });
   });
 
-  test("a node speaks only for the host that its certificate names", async () => {
+  test("a peer is rejected if its certificate does not name its host", async () => {
     const { logger, reasons } = listening();
     const other = await authority.issue("node", { commonName: "node 9", hosts: ["10.0.0.9"] });
     await withPair({ 1: { tls: tlsOf({ material: other }) }, 2: { tls: tlsOf(), logger } }, async (one) => {
@@ -131,7 +131,7 @@ describe("nodes with TLS", () => {
     });
   });
 
-  test("a common name counts as a host only for a peer whose own port has no alternative name", async () => {
+  test("a common name is accepted as host name only if the peer's server certificate has no SAN", async () => {
     const named = await authority.issue("node", { commonName: "localhost" });
     const byName = (one: TcpTransport, two: TcpTransport, ports: Ports): void => {
       one.setPeers([{ id: 2, host: "localhost", port: ports[2] }]);
@@ -151,7 +151,7 @@ describe("nodes with TLS", () => {
     });
   });
 
-  test("an open connection ends when its peer moves to another host or has left", async () => {
+  test("an open connection is closed when its peer moves to another host or is removed", async () => {
     for (const after of [[{ id: 1, host: "127.0.0.2", port: await freePort() }], []]) {
       const two = { tls: tlsOf(), limits: { farewellMs: 0, drainTimeoutMs: 200 } };
       await withPair({ 1: { tls: tlsOf() }, 2: two }, async (_one, two, ports) => {
@@ -163,7 +163,7 @@ describe("nodes with TLS", () => {
     }
   });
 
-  test("a peer whose certificate has expired is refused, with its name and the time", async () => {
+  test("an expired peer certificate is rejected, and its name and expiry time are logged", async () => {
     const { logger, reasons } = listening();
     const old = await authority.issue("node", { ...localNode, commonName: "node 1" }, days(-30, -3));
     await withPair({ 1: { tls: tlsOf({ material: old }) }, 2: { tls: tlsOf(), logger } }, async () => {

@@ -1,4 +1,4 @@
-/** Certificates and keys as people have them: the same as clean ones, or an error that says what to do. */
+/** Certificate and key files in common formats are parsed, or rejected with an actionable error. */
 import { describe, expect, test } from "bun:test";
 import { createPrivateKey, generateKeyPairSync } from "node:crypto";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
@@ -43,19 +43,19 @@ function refusal(run: () => unknown): string {
 
 const forms: Readonly<Record<string, (pem: string) => string | Uint8Array>> = {
   CRLF: (pem) => pem.replaceAll("\n", "\r\n"),
-  "a byte-order mark": (pem) => `\uFEFF${pem}`,
+  "with a byte-order mark": (pem) => `\uFEFF${pem}`,
   "UTF-16": (pem) => Buffer.from(`\uFEFF${pem}`, "utf16le"),
-  "text before and after it": (pem) => `Bag Attributes\n  friendlyName: node: 1\n\n${pem}\nthat was it`,
+  "with surrounding text": (pem) => `Bag Attributes\n  friendlyName: node: 1\n\n${pem}\nthat was it`,
   "indented, as in YAML": (pem) => pem.replace(/^/gm, "    "),
   "one line of Base64": (pem) => pem.replace(/(?<!-)\n(?!-)/g, ""),
-  "line ends typed out, as in JSON": (pem) => pem.replaceAll("\n", "\\n"),
-  "Base64 once more, as in a secret of Kubernetes": (pem) => Buffer.from(pem).toString("base64"),
+  "escaped newlines, as in JSON": (pem) => pem.replaceAll("\n", "\\n"),
+  "Base64-encoded PEM, as in a Kubernetes secret": (pem) => Buffer.from(pem).toString("base64"),
   DER: der,
 };
 
-describe("a file with certificates or keys", () => {
+describe("a certificate or key file", () => {
   for (const [name, make] of Object.entries(forms)) {
-    test(`is the same in the form: ${name}`, () => {
+    test(`is parsed correctly in the format: ${name}`, () => {
       inDirectory((write) => {
         expect(readPemFile(write("a.crt", make(node.cert))).certificates).toEqual([node.cert]);
         expect(readPemFile(write("a.key", make(node.key))).keys).toEqual([node.key]);
@@ -63,7 +63,7 @@ describe("a file with certificates or keys", () => {
     });
   }
 
-  test("keeps the kind of a key in DER", () => {
+  test("may contain a DER key in PKCS#1, SEC1 or PKCS#8 format", () => {
     const rsa = generateKeyPairSync("rsa", { modulusLength: 2048 }).privateKey;
     inDirectory((write) => {
       for (const [type, key] of [
@@ -77,7 +77,7 @@ describe("a file with certificates or keys", () => {
     });
   });
 
-  test("that holds something else is refused with what it is", () => {
+  test("is rejected with a specific reason if it is missing or has unsupported content", () => {
     inDirectory((write) => {
       const request = "-----BEGIN CERTIFICATE REQUEST-----\nMIIB\n-----END CERTIFICATE REQUEST-----\n";
       expect(refusal(() => readPemFile(write("a.csr", request)))).toContain("a CA must sign first");
@@ -97,21 +97,21 @@ function check(paths: Parameters<typeof completePaths>[0]): void {
   checkMaterial(readMaterial(complete), complete, ["server", "client"]);
 }
 
-describe("the certificate of a node", () => {
+describe("a node certificate", () => {
   const write3 = (write: (name: string, content: string) => string, { ca, cert, key }: TlsMaterial): string => {
     write("ca.crt", ca);
     write("node-1.key", key);
     return write("node-1.crt", cert);
   };
 
-  test("finds its key and its authority beside it, and a key in its own file", () => {
+  test("is loaded with the key and CA from its directory, or with a key in the same file", () => {
     inDirectory((write) => {
       check({ ca: null, cert: write3(write, node), key: null });
       check({ ca: null, cert: write("both.pem", node.key + node.cert), key: null });
     });
   });
 
-  test("is refused with what is wrong, whose it is and since when", async () => {
+  test("is rejected with a specific reason if it is expired, untrusted or otherwise unusable", async () => {
     const old = await authority.issue("node", localNode, days(-30, -3));
     const early = await authority.issue("node", localNode, days(2, 3));
     const ada = await authority.issue("client", { commonName: "ada" });

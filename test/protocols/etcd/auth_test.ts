@@ -1,5 +1,5 @@
 /**
- * Users, roles and tokens over the API of etcd, which are those of the cluster. What uses `onEtcd` holds for a real etcd, too: see
+ * The cluster's users, roles and tokens over the etcd API. Tests that use `onEtcd` also pass on a real etcd: see
  * REAL_ETCD_PORT in etcd_cluster.ts.
  */
 import { expect, test } from "bun:test";
@@ -108,7 +108,7 @@ async function hoursLater(hours: number, use: () => Promise<void>): Promise<void
   await use().finally(() => (Date.now = now));
 }
 
-test("users sign in for a token, and may do what their roles allow", () =>
+test("users authenticate to get a token, and their roles determine their access", () =>
   onEtcd(async (client) => {
     expect(await ask(client, "AuthEnable")).toBe("root user does not exist");
     expect(await ask(client, "AuthDisable")).toBe(done);
@@ -167,7 +167,7 @@ test("users sign in for a token, and may do what their roles allow", () =>
     });
   }));
 
-test("what is wrong with a change of users and roles is said in the words of etcd", () =>
+test("invalid user and role changes fail with etcd's error messages", () =>
   onEtcd(async (client) => {
     const user = "user name not found";
     const role = "role name not found";
@@ -195,7 +195,7 @@ test("what is wrong with a change of users and roles is said in the words of etc
     await ask(client, "RoleDelete", { role: "app" });
   }));
 
-test("permissions are shown as they were given, and one of an empty key is of no other", () =>
+test("permissions are returned as granted, including a permission on the empty key", () =>
   onEtcd(async (client) => {
     await ask(client, "RoleAdd", { name: "app" });
     const given = [
@@ -220,7 +220,7 @@ test("permissions are shown as they were given, and one of an empty key is of no
     await ask(client, "RoleDelete", { role: "app" });
   }));
 
-test("a password that comes as a hash is refused with the reason, and so is a permission of no known kind", () =>
+test("hashed passwords and unknown permission types are rejected", () =>
   withEtcd(1, async (client) => {
     expect(await ask(client, "AuthStatus")).toMatchObject({ enabled: false });
     expect(await ask(client, "UserAdd", { name: "ada", hashedPassword: "JDJh" })).toContain(

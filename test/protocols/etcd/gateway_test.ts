@@ -1,4 +1,4 @@
-/** The API of etcd as JSON over HTTP/1.1. What uses `onEtcd` holds for a real etcd, too: see REAL_ETCD_PORT in etcd_cluster.ts. */
+/** The etcd API as JSON over HTTP/1.1. Tests that use `onEtcd` also pass on a real etcd: see REAL_ETCD_PORT in etcd_cluster.ts. */
 import { expect, test } from "bun:test";
 import { decodeMessage } from "../../../src/protocols/etcd/proto/binary.ts";
 import { jsonOfMessage } from "../../../src/protocols/etcd/proto/json.ts";
@@ -17,7 +17,7 @@ async function ask({ url }: EtcdClient, path: string, body: string, init: Reques
 const refused = (status: number, code: number, message: string): string =>
   `${status} ${JSON.stringify({ error: message, message, code })}`;
 
-test("calls take and answer JSON, with names of either form", () =>
+test("the gateway accepts snake_case and camelCase JSON fields and responds with JSON", () =>
   onEtcd(async (client) => {
     const foo = btoa("foo");
     await ask(client, "/v3/kv/put", JSON.stringify({ key: foo, value: btoa("1") }));
@@ -30,7 +30,7 @@ test("calls take and answer JSON, with names of either form", () =>
     expect(await ask(client, "/v3/lease/timetolive", `{"ID":4242}`)).toBe(`200 {"ID":"4242","TTL":"-1"}`);
   }));
 
-test("errors have the status of their code, and its text", () =>
+test("an error response has the HTTP status of its gRPC code and etcd's message", () =>
   onEtcd(async (client) => {
     const noKey = refused(400, 3, "etcdserver: key is not provided");
     for (const body of ["", "{}", "null", '{"key":""}']) expect(await ask(client, "/v3/kv/range", body)).toBe(noKey);
@@ -50,7 +50,7 @@ test("errors have the status of their code, and its text", () =>
     expect(await ask(client, "/v3/kv/none", "{}")).toMatch(/^404 /);
   }));
 
-test("streams answer a line for each message, or with an error where the first is none", () =>
+test("a stream returns one line per message, or an error if the first request is malformed", () =>
   onEtcd(async (client) => {
     const { revision } = await put(client, "w", "1");
     const watch = { create_request: { key: btoa("w"), start_revision: String(revision) } };
@@ -71,12 +71,12 @@ test("streams answer a line for each message, or with an error where the first i
     expect(await ask(client, "/v3/lease/keepalive", '{"ID":4242}')).toBe('200 {"result":{"ID":"4242"}}');
   }));
 
-test("a cluster ID stays unsigned when an encoded event becomes JSON", () => {
+test("a cluster ID stays unsigned when an encoded event is converted to JSON", () => {
   const header = decodeMessage(ResponseHeader, Uint8Array.of(8, ...Array<number>(9).fill(255), 1));
   expect(jsonOfMessage(ResponseHeader, header)).toEqual({ cluster_id: "18446744073709551615" });
 });
 
-test("a watch keeps a 64-bit ID, and is refused at a negative revision", () =>
+test("a watch keeps its 64-bit ID, and a negative start revision is rejected", () =>
   onEtcd(async ({ url }) => {
     const create = async (request: object): Promise<unknown> => {
       const body = JSON.stringify({ create_request: { key: "YQ==", ...request } });
@@ -98,7 +98,7 @@ async function holdLock(client: EtcdClient): Promise<string> {
   return JSON.stringify({ key });
 }
 
-test("a client that leaves while it waits for a lock leaves its queue", () =>
+test("a client that disconnects while waiting for a lock is removed from the queue", () =>
   onEtcd(async (client) => {
     await holdLock(client);
     const leaving = new AbortController();
@@ -109,7 +109,7 @@ test("a client that leaves while it waits for a lock leaves its queue", () =>
     await until("one is in the queue", async () => (await queueLength(client)) === 1);
   }));
 
-test("an answer that comes late begins before that, and is whole JSON", () =>
+test("a slow call sends its headers early and still returns valid JSON", () =>
   withEtcd(1, async (client) => {
     const unlock = await holdLock(client);
     const response = await fetch(`${client.url}/v3/lock/lock`, { method: "POST", body: lock });
@@ -118,7 +118,7 @@ test("an answer that comes late begins before that, and is whole JSON", () =>
     expect(Object.keys((await response.json()) as object)).toEqual(["header", "key"]);
   }));
 
-test("balancers, scripts and Prometheus find what etcd has for them", () =>
+test("/health, /version and /metrics are compatible with etcd", () =>
   onEtcd(async (client) => {
     const get = (path: string): Promise<string> => ask(client, path, "", { method: "GET" });
     expect(await get("/health")).toBe('200 {"health":"true","reason":""}');
@@ -130,7 +130,7 @@ test("balancers, scripts and Prometheus find what etcd has for them", () =>
     expect(await ask(client, "/version", "")).toBe("405 Method Not Allowed");
   }));
 
-test("a header for a call may come with the prefix of the gateway", () =>
+test("a metadata header is accepted with or without the Grpc-Metadata- prefix", () =>
   withEtcd(1, async (client) => {
     for (const name of ["proa-space", "Grpc-Metadata-proa-space"])
       expect(await ask(client, "/v3/kv/range", '{"key":"YQ=="}', { headers: { [name]: "none" } })).toBe(

@@ -1,4 +1,4 @@
-/** Puts, ranges and deletes over the API of etcd. All of it holds for a real etcd, too: see REAL_ETCD_PORT in etcd_cluster.ts. */
+/** Puts, ranges and deletes over the etcd API. Tests that use `onEtcd` also pass on a real etcd: see REAL_ETCD_PORT in etcd_cluster.ts. */
 import { expect, test } from "bun:test";
 import { sortOrders, sortTargets } from "../../../src/protocols/etcd/proto/kv_messages.ts";
 import { onEtcd, withEtcd } from "./etcd_cluster.ts";
@@ -7,7 +7,7 @@ import { put, range, remove } from "./kv_calls.ts";
 const zero = "\0";
 const descending = sortOrders.indexOf("DESCEND");
 
-test("a put raises the revision by one and shows what it replaced", () =>
+test("a put increments the revision and can return the previous value", () =>
   onEtcd(async (client) => {
     const { revision, before } = await put(client, "a", "1");
     expect(before).toBeNull();
@@ -18,7 +18,7 @@ test("a put raises the revision by one and shows what it replaced", () =>
     expect(await range(client, "none")).toMatchObject({ found: "", count: 0 });
   }));
 
-test("a serializable get of one key answers as others do, also where the key ends like such a request", () =>
+test("a serializable get matches a linearizable get, even if the key ends in the flag's bytes", () =>
   onEtcd(async (client) => {
     for (const key of ["a", "b8\u0001"]) {
       const { revision } = await put(client, key, "1");
@@ -32,7 +32,7 @@ test("a serializable get of one key answers as others do, also where the key end
     expect(await range(client, "none", null, { serializable: true })).toMatchObject({ found: "", count: 0 });
   }));
 
-test("ranges count all keys, whatever their limit", () =>
+test("a range counts all matching keys regardless of its limit", () =>
   onEtcd(async (client) => {
     for (const key of ["p1", "p2", "p3", "q"]) await put(client, key, key);
     expect(await range(client, "p", "q")).toMatchObject({ found: "p1=p1 p2=p2 p3=p3", count: 3, more: false });
@@ -43,7 +43,7 @@ test("ranges count all keys, whatever their limit", () =>
     expect(await range(client, "q", "p")).toMatchObject({ found: "", count: 0 });
   }));
 
-test("ranges are sorted and filtered before they are cut", () =>
+test("a range is sorted and filtered before the limit is applied", () =>
   onEtcd(async (client) => {
     const first = await put(client, "c", "1");
     await put(client, "a", "3");
@@ -76,7 +76,7 @@ test("a put can keep the value or the lease of its key", () =>
     expect(await range(client, "k")).toMatchObject({ found: "k=w" });
   }));
 
-test("deletes say how many keys there were, and which", () =>
+test("a delete returns the number of deleted keys and their previous values", () =>
   onEtcd(async (client) => {
     for (const key of ["a", "b", "c"]) await put(client, key, key);
     expect(await remove(client, "b")).toEqual({ deleted: 1, before: "b=b" });
@@ -84,7 +84,7 @@ test("deletes say how many keys there were, and which", () =>
     expect(await remove(client, "a", zero)).toEqual({ deleted: 2, before: "a=a c=c" });
   }));
 
-test("what cannot be read or written is refused in the words of etcd", () =>
+test("invalid reads and writes fail with etcd's error messages", () =>
   onEtcd(async (client) => {
     await expect(put(client, "", "v")).rejects.toThrow("etcdserver: key is not provided");
     await expect(range(client, "")).rejects.toThrow("etcdserver: key is not provided");
@@ -93,7 +93,7 @@ test("what cannot be read or written is refused in the words of etcd", () =>
   }));
 
 test(
-  "ranges are answered whole, however many mebibytes they have",
+  "a 9 MiB range is returned in full, and an oversized put is rejected",
   () =>
     onEtcd(async (client) => {
       const large = "v".repeat(1024 * 1024);
@@ -107,7 +107,7 @@ test(
   60_000,
 );
 
-test("a node that does not lead answers the same as the leader", () =>
+test("a follower returns the same results as the leader", () =>
   withEtcd(3, async (client, { clients }) => {
     await expect(range(client, "a", null, { sort_order: 7 })).rejects.toThrow("etcdserver: invalid sort option");
     const { revision } = await put(client, "a", "1");

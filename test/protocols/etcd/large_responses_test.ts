@@ -18,7 +18,7 @@ import { post } from "./more_calls.ts";
 const numbers = (count: number): number[] => Array.from({ length: count }, (_, at) => at);
 const textOf = (json: string | Uint8Array): string => Buffer.from(json as Uint8Array).toString();
 
-test("a large nested message has the same protobuf and JSON encoding", async () => {
+test("incremental protobuf and JSON encoding of a large message matches one-shot encoding", async () => {
   const kv = (at: number, value = bytes("v")) =>
     ({ key: bytes(`k${at}`), value, create_revision: at, mod_revision: at, version: 1, lease: 2n ** 60n }) as const;
   const kvs = numbers(1500).map((at) => (at % 700 === 0 ? kv(at, Buffer.alloc(300_000, at)) : kv(at)));
@@ -39,12 +39,12 @@ test("a large nested message has the same protobuf and JSON encoding", async () 
   );
 });
 
-test("JSON in slices equals JSON.stringify", async () => {
+test("incremental JSON encoding matches JSON.stringify", async () => {
   const value = { a: undefined, 'b"': numbers(2000), c: [[], {}, null, "é\n".repeat(200_000), [numbers(600)]], d: [] };
   expect(textOf(await jsonInSlices(value, "\n"))).toBe(`${JSON.stringify(value)}\n`);
 });
 
-test("sorting in slices is stable", async () => {
+test("incremental sorting is stable", async () => {
   const byRest = (a: number, b: number): number => (a % 7) - (b % 7);
   for (const count of [0, 512, 513, 5001])
     expect(await sortInSlices(numbers(count), byRest)).toEqual(numbers(count).sort(byRest));
@@ -60,7 +60,7 @@ async function storeWithKeys(cluster: ServiceCluster, count: number): Promise<St
   return store;
 }
 
-test("sorting and comparisons see all pages of a range", () =>
+test("sorting and comparisons cover all pages of a range", () =>
   withEtcd(1, async (client, { cluster }) => {
     await storeWithKeys(cluster, 9000);
     const allAreOne = is("k", "1", "l");

@@ -11,7 +11,7 @@ function readAll(client: EtcdClient): Promise<readonly string[]> {
   return Promise.all(reads.map((read) => read.catch((error: unknown) => (error as Error).message)));
 }
 
-test("an election fails the ranges of the Go client, and all other reads succeed", () =>
+test("a leader change fails the Go client's pending ranges, and all other reads succeed", () =>
   withEtcd(3, async (client, { cluster }) => {
     const go = await client.with({ "client-api-version": "3.6" });
     await put(client, "k", "1");

@@ -1,4 +1,4 @@
-/** Leases, locks and elections over the API of etcd. All of it holds for a real etcd, too: see REAL_ETCD_PORT in etcd_cluster.ts. */
+/** Leases, locks and elections over the etcd API. These tests also pass on a real etcd: see REAL_ETCD_PORT in etcd_cluster.ts. */
 import { expect, test } from "bun:test";
 import {
   CampaignRequest,
@@ -40,7 +40,7 @@ const timeToLive = (client: EtcdClient, ID: Id) =>
     keys: true,
   });
 
-test("a lease is granted, shown with its keys, and revoked with them", () =>
+test("a lease can be granted and inspected, and revoking it deletes its keys", () =>
   onEtcd(async (client) => {
     const { ID, TTL } = await grant(client, 60);
     expect(TTL).toBe(60);
@@ -58,7 +58,7 @@ test("a lease is granted, shown with its keys, and revoked with them", () =>
     expect(await timeToLive(client, ID)).toMatchObject({ ID, TTL: -1, grantedTTL: 0 });
   }));
 
-test("ids and times that clients choose are kept where they can be", () =>
+test("a grant uses the client's lease ID and TTL if they are valid", () =>
   onEtcd(async (client) => {
     expect(await grant(client, 100, 4711)).toMatchObject({ ID: 4711, TTL: 100 });
     await expect(grant(client, 100, 4711)).rejects.toThrow("etcdserver: lease already exists");
@@ -68,7 +68,7 @@ test("ids and times that clients choose are kept where they can be", () =>
     await expect(revoke(client, 2n ** 62n)).rejects.toThrow("etcdserver: requested lease not found");
   }));
 
-test("renewals are answered in their order, with 0 for a lease that is gone, and end with the client's side", () =>
+test("a keep-alive stream responds in order, with TTL 0 for unknown leases, and ends on half-close", () =>
   onEtcd(async (client) => {
     const { ID } = await grant(client, 30);
     const types = [LeaseKeepAliveRequest, LeaseKeepAliveResponse] as const;
@@ -85,7 +85,7 @@ test("renewals are answered in their order, with 0 for a lease that is gone, and
     expect(await stream.ended()).toBeNull();
   }));
 
-test("a lock has one holder, and goes to the next when that is gone", () =>
+test("a lock has one holder and passes to the next waiter on unlock", () =>
   onEtcd(async (client) => {
     const types = [LockRequest, LockResponse] as const;
     const lock = async () =>
@@ -109,7 +109,7 @@ test("a lock has one holder, and goes to the next when that is gone", () =>
     expect(text((await second).key)).not.toBe(text(first.key));
   }));
 
-test("an election has one leader, which proclaims and resigns", () =>
+test("an election has one leader, which can proclaim and resign", () =>
   onEtcd(async (client) => {
     const name = bytes("boss");
     const leader = () => client.call("v3electionpb.Election/Leader", [LeaderRequest, LeaderResponse], { name });

@@ -1,4 +1,4 @@
-/** The Maintenance and Cluster services of etcd. What uses `onEtcd` holds for a real etcd, too: see REAL_ETCD_PORT in etcd_cluster.ts. */
+/** etcd's Maintenance and Cluster services. Tests that use `onEtcd` also pass on a real etcd: see REAL_ETCD_PORT in etcd_cluster.ts. */
 import { expect, test } from "bun:test";
 import {
   HashKVRequest,
@@ -23,7 +23,7 @@ import { post } from "./more_calls.ts";
 const list = (client: EtcdClient) =>
   client.call("etcdserverpb.Cluster/MemberList", [MemberListRequest, MemberListResponse], {});
 
-test("a node tells of itself, and digests what it holds at a revision", () =>
+test("Status describes the node, and HashKV hashes the store at a revision", () =>
   onEtcd(async (client) => {
     const { revision } = await put(client, "a", "1");
     const status = await client.call("etcdserverpb.Maintenance/Status", [StatusRequest, StatusResponse], {});
@@ -39,7 +39,7 @@ test("a node tells of itself, and digests what it holds at a revision", () =>
     await expect(hash(revision + 9)).rejects.toThrow("etcdserver: mvcc: required revision is a future revision");
   }));
 
-test("members that there are not can neither lead, be removed nor be promoted", () =>
+test("MoveLeader and member changes reject unknown members and invalid peer URLs", () =>
   onEtcd(async (client) => {
     const [member] = (await list(client)).members;
     const move = (targetID: number | bigint) =>
@@ -65,7 +65,7 @@ test("members that there are not can neither lead, be removed nor be promoted", 
     ).rejects.toThrow("etcdserver: Peer URLs already exists");
   }));
 
-test("a learner has no name before it is started, and can be removed once", () =>
+test("an unstarted learner has no name, cannot be promoted, and can be removed only once", () =>
   onEtcd(async (client) => {
     const request = { peerURLs: ["http://127.0.0.1:7777"], isLearner: true };
     const { member } = await client.call(

@@ -8,7 +8,7 @@ const reason = missing(["curl"]);
 
 for (const [version, flag] of Object.entries({ "1.1": "--http1.1", "2": "--http2-prior-knowledge" }))
   test.skipIf(reason !== null)(
-    `HTTP/${version} serves plain paths, JSON calls and stream errors${leftOut(reason)}`,
+    `HTTP/${version} serves health checks, metrics, JSON calls and stream errors${leftOut(reason)}`,
     () =>
       withEtcd(1, async ({ url }, { cluster }) => {
         const curl = async (status: number, path: string, stdin?: string): Promise<string> => {

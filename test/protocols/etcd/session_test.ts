@@ -62,7 +62,7 @@ test("a 64-bit lease ID is the same in every response", () =>
     }
   }));
 
-test("renewals on one stream share log entries and are answered in order", () =>
+test("renewals on one stream share log entries and get their responses in order", () =>
   withEtcd(1, async (client, { cluster }) => {
     const ids = Array.from({ length: 600 }, (_, at) => at % 400);
     await Promise.all(ids.slice(1, 300).map((ID) => grant(client, ID)));
@@ -73,7 +73,7 @@ test("renewals on one stream share log entries and are answered in order", () =>
     expect(cluster.one.node.view(0).appliedIndex - before).toBeLessThan(60);
   }));
 
-test("a follower shows its acknowledged write to the next serializable read", () =>
+test("a serializable read on a follower sees the write that the follower just acknowledged", () =>
   withEtcd(3, async (client) => {
     for (let round = 0; round < 30; round++) {
       await put(client, "k", String(round));
@@ -106,7 +106,7 @@ test("without a quorum, serializable reads work, calls that require a leader fai
     strict.close();
   }));
 
-test("a token stays valid while it is used, and expires when it is not", () =>
+test("a token stays valid while in use and expires when idle", () =>
   withEtcd(3, async (client) => {
     const signIn = await enableUsers(client);
     const [idle, busy] = [await signIn(client), await signIn(client)];
@@ -135,7 +135,7 @@ test("requests of up to 1.5 MiB are accepted by default", () =>
     );
   }));
 
-test("the limits on request size and operations are settings", () =>
+test("the limits on request size and transaction operations are configurable", () =>
   withEtcd(
     3,
     async (client) => {
@@ -149,7 +149,7 @@ test("the limits on request size and operations are settings", () =>
     { requestBytesMax: 7.5 * 1024 * 1024, txnOperationsMax: 1100 },
   ));
 
-test("the quota refuses puts until keys are deleted", () =>
+test("puts that exceed the quota are rejected until keys are deleted", () =>
   withEtcd(
     1,
     async (client) => {

@@ -1,4 +1,4 @@
-/** The spaces of a cluster over the API of etcd: a call names one in a header, at any node. */
+/** Spaces over the etcd API: a header selects the space, on any node. */
 import { expect, test } from "bun:test";
 import { LeaseGrantRequest, LeaseGrantResponse } from "../../../src/protocols/etcd/proto/cluster_messages.ts";
 import {
@@ -14,7 +14,7 @@ import { opPut, put, range, txn } from "./kv_calls.ts";
 
 const noWatch = { progress_notify: false, filters: [], prev_kv: false, watch_id: 0, fragment: false };
 
-test("each space has keys, leases and revisions of its own, also at a node that does not have it", () =>
+test("each space has its own keys, leases and revisions, even via a node that does not host it", () =>
   withEtcd(3, async (_, { cluster, clients }) => {
     const [home] = cluster.nodes;
     const created = await fetch(`${home?.url}/v1/spaces`, {

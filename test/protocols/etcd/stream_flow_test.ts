@@ -69,7 +69,7 @@ function openJson(rpc: StreamRpc) {
 
 const twoMessages = Uint8Array.of(0, 0, 0, 0, 2, 8, 1, 0, 0, 0, 0, 2, 8, 2);
 
-test("a paused gRPC stream delivers its input after the last resume, and charges it until then", async () => {
+test("a paused gRPC stream buffers its input against the budget until the last resume", async () => {
   const { rpc, seen, resume } = pausedCall();
   const { socket, handler } = openGrpc(rpc);
   socket.send("data", 1, 1, twoMessages);
@@ -90,7 +90,7 @@ test("a paused gRPC stream reports a cancellation and drops its input", async ()
   expect([seen, handler.receivingBytesLeft]).toEqual([["cancelled"], 1000]);
 });
 
-test("a paused JSON stream delivers its input after the last resume, and charges it until then", async () => {
+test("a paused JSON stream buffers its input against the budget until the last resume", async () => {
   const { rpc, seen, resume } = pausedCall();
   const { running, budget, body } = openJson(rpc);
   body.push(Buffer.from('{"ID":1}{"ID":2}'), true);
@@ -113,7 +113,7 @@ function callThat(handle: (sink: Sink<{ readonly TTL: number }>) => void, path =
 
 const emptyMessages = (count: number): Uint8Array => new Uint8Array(5 * count);
 
-test("a flood of messages yields to the event loop, over gRPC and JSON", async () => {
+test("a stream yields to the event loop during a flood of messages, over gRPC and JSON", async () => {
   const overGrpc = new SlowWork();
   openGrpc(callThat(overGrpc.run)).socket.send("data", 1, 0, emptyMessages(SlowWork.count));
   await overGrpc.expectYields();
@@ -122,7 +122,7 @@ test("a flood of messages yields to the event loop, over gRPC and JSON", async (
   await overJson.expectYields();
 });
 
-test("a gRPC stream with a backlog takes its next request only after the client has read", async () => {
+test("a gRPC stream with a backlog handles its next request only after the client reads", async () => {
   let handled = 0;
   const { socket } = openGrpc(
     callThat((sink) => {
@@ -137,7 +137,7 @@ test("a gRPC stream with a backlog takes its next request only after the client 
   await until(() => handled === 3);
 });
 
-test("an incomplete message of a stream has a deadline, and an idle stream has none", async () => {
+test("an incomplete stream message times out, but an idle stream does not", async () => {
   const { socket, handler } = openGrpc(callThat(ignore));
   socket.send("data", 1, 0, emptyMessages(1));
   await socket.sent();
@@ -159,7 +159,7 @@ test("an incomplete message of a stream has a deadline, and an idle stream has n
   expect(budget.bytesLeft).toBe(1000);
 });
 
-test("the unread responses of a JSON stream give way to other input", async () => {
+test("a JSON stream with unread responses is dropped when other input needs the budget", async () => {
   const { stream, budget, body } = openJson(callThat((sink) => sink.send({ TTL: 1 })));
   body.push(Buffer.from("{}{}"), false);
   await until(() => budget.bytesLeft === 750);
@@ -167,7 +167,7 @@ test("the unread responses of a JSON stream give way to other input", async () =
   expect(await new Response(stream.body).json()).toMatchObject({ error: { code: 8 } });
 });
 
-test("a call with one request ignores further requests, and ends when its client lags far behind", async () => {
+test("a server-streaming call ignores extra requests and ends when its client falls far behind", async () => {
   const sinks: Sink<{ readonly TTL: number }>[] = [];
   const { stream, running, body } = openJson(callThat((sink) => sinks.push(sink), "/a/Observe"));
   body.push(Buffer.from("{}{}{}"), true);
@@ -177,7 +177,7 @@ test("a call with one request ignores further requests, and ends when its client
   expect((await new Response(stream.body).text()).match(/result|error/g)).toEqual(["result", "error"]);
 });
 
-test("a watch stream checks one request at a time, and a keep-alive stream pauses above its limit", () =>
+test("a watch stream authorizes one request at a time, and a keep-alive stream pauses at its limit", () =>
   withCluster(1, async (cluster) => {
     await enableUsers(cluster);
     const service = cluster.one.service.context;

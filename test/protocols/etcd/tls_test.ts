@@ -1,4 +1,4 @@
-/** The port of etcd's API with TLS: clients show a certificate of the authority, over gRPC and JSON, or are refused. */
+/** The etcd port with TLS: clients must present a certificate signed by the CA. */
 import { expect, test } from "bun:test";
 import { plainHttp } from "../../../src/client/security.ts";
 import { startEtcdServer } from "../../../src/protocols/etcd/mod.ts";
@@ -12,7 +12,7 @@ const range = "/etcdserverpb.KV/Range";
 /** A get of the key `a`. */
 const question = Uint8Array.of(0x0a, 1, 0x61);
 
-test("a client with a certificate of the authority is served, and others learn why they are not", () =>
+test("a client with a certificate from the CA is served, and other clients are denied", () =>
   withCluster(1, async (cluster) => {
     await cluster.leader();
     const authority = await TestAuthority.make();

@@ -1,9 +1,9 @@
-/** Transactions over the API of etcd. What uses `onEtcd` holds for a real etcd, too: see REAL_ETCD_PORT in etcd_cluster.ts. */
+/** Transactions over the etcd API. Tests that use `onEtcd` also pass on a real etcd: see REAL_ETCD_PORT in etcd_cluster.ts. */
 import { expect, test } from "bun:test";
 import { onEtcd, withEtcd } from "./etcd_cluster.ts";
 import { is, opDelete, opGet, opPut, opTxn, put, range, txn } from "./kv_calls.ts";
 
-test("one branch is carried out in one revision, each operation seeing those before it", () =>
+test("a branch runs in one revision, and each operation sees the earlier operations", () =>
   onEtcd(async (client) => {
     const { revision } = await put(client, "a", "1");
     const then = [opPut("a", "2", { prev_kv: true }), opGet("a", "c"), opPut("b", "3"), opGet("a", "c", { limit: 1 })];
@@ -13,7 +13,7 @@ test("one branch is carried out in one revision, each operation seeing those bef
     expect(await txn(client, { if: [is("a", "1")], else: otherwise })).toBe("else, deleted 2: a=2 b=3, []/0");
   }));
 
-test("a transaction that only reads sees one state", () =>
+test("a read-only transaction sees a consistent state", () =>
   onEtcd(async (client) => {
     const { revision } = await put(client, "a", "1");
     await put(client, "a", "2");
@@ -24,7 +24,7 @@ test("a transaction that only reads sees one state", () =>
     expect(await txn(client, { if: [is("b", 0)] })).toBe("then");
   }));
 
-test("transactions hold others, which are decided by the state before all of them", () =>
+test("nested transactions evaluate their comparisons against the initial state", () =>
   onEtcd(async (client) => {
     await put(client, "a", "1");
     const inner = opTxn({ if: [is("a", "1")], then: [opPut("b", "then"), opGet("a")], else: [opPut("b", "else")] });
@@ -36,7 +36,7 @@ test("transactions hold others, which are decided by the state before all of the
     );
   }));
 
-test("puts of a transaction can keep a part of their key", () =>
+test("a put in a transaction supports ignore_value", () =>
   onEtcd(async (client) => {
     await put(client, "a", "1");
     expect(await txn(client, { then: [opPut("a", "", { ignore_value: true, prev_kv: true }), opPut("c", "3")] })).toBe(
@@ -48,7 +48,7 @@ test("puts of a transaction can keep a part of their key", () =>
     expect(await range(client, "a", "z")).toMatchObject({ found: "a=1 c=3" });
   }));
 
-test("comparisons of a range hold when they do for each of its keys", () =>
+test("a range comparison succeeds only if it holds for every key in the range", () =>
   onEtcd(async (client) => {
     await put(client, "a1", "x");
     await put(client, "a2", "x");
@@ -58,7 +58,7 @@ test("comparisons of a range hold when they do for each of its keys", () =>
     expect(await txn(client, { if: [is("b", 0, "c")] })).toBe("then");
   }));
 
-test("comparisons of kinds that are not known hold", () =>
+test("comparisons with an unknown operator or target behave as in etcd", () =>
   onEtcd(async (client) => {
     await put(client, "a", "1");
     const then = [opPut("b", "2")];
@@ -67,7 +67,7 @@ test("comparisons of kinds that are not known hold", () =>
     expect(await txn(client, { if: [{ ...is("a", 9), target: 9, result: 1 }], then })).toBe("else");
   }));
 
-test("a comparison of a range decides over writes, too", () =>
+test("a range comparison also selects the branch of a transaction that writes", () =>
   onEtcd(async (client) => {
     const guarded = (then = [opPut("done", "1")]): Promise<string> =>
       txn(client, { if: [is("a", "x", "b"), is("lock", 0, "locl")], then, else: [opDelete("a3"), opGet("a", "b")] });
@@ -86,7 +86,7 @@ test("a comparison of a range decides over writes, too", () =>
     expect(await txn(client, { if: [{ ...all, result: 1, version: -1 }], then: [opPut("b", "1")] })).toBe("then, put");
   }));
 
-test("an inner transaction cannot delete what another has put", () =>
+test("a nested transaction cannot delete a key that another nested transaction has put", () =>
   withEtcd(1, async (client) => {
     const inner = [opTxn({ then: [opPut("a", "1")] }), opTxn({ then: [opDelete("a")], if: [is("b", 0)] })];
     await expect(txn(client, { then: inner })).rejects.toThrow("etcdserver: duplicate key given in txn request");
@@ -94,7 +94,7 @@ test("an inner transaction cannot delete what another has put", () =>
     expect(await txn(client, { then: inner })).toBe("then, (then, put), (else)");
   }));
 
-test("nesting allows at most 64 times the operations of one transaction", () =>
+test("nested transactions are limited to 64 times the operation limit in total", () =>
   withEtcd(1, async (client) => {
     const times = <T>(count: number, item: T): T[] => Array.from({ length: count }, () => item);
     const nested = (count: number) =>
@@ -103,7 +103,7 @@ test("nesting allows at most 64 times the operations of one transaction", () =>
     await expect(txn(client, { else: nested(20) })).rejects.toThrow("too many operations"); // 8,420
   }));
 
-test("a transaction that writes a key twice, or too much, is refused", () =>
+test("a transaction with duplicate keys or too many operations is rejected", () =>
   onEtcd(async (client) => {
     const twice = "etcdserver: duplicate key given in txn request";
     await expect(txn(client, { then: [opPut("a", "1"), opPut("a", "2")] })).rejects.toThrow(twice);
@@ -157,7 +157,7 @@ test("a create that races with a delete never reports a conflict with a missing 
     }
   }));
 
-test("a request with too many elements is rejected before it is decoded to its end", () =>
+test("a request with too many elements is rejected before it is fully decoded", () =>
   withEtcd(1, async (client) => {
     // Each request is malformed at its end, so a full decoding would report another error.
     const tooMany = "etcdserver: too many operations in txn request";

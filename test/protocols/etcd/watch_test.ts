@@ -1,4 +1,4 @@
-/** Watches over the API of etcd. What uses `onEtcd` holds for a real etcd, too: see REAL_ETCD_PORT in etcd_cluster.ts. */
+/** Watches over the etcd API. Tests that use `onEtcd` also pass on a real etcd: see REAL_ETCD_PORT in etcd_cluster.ts. */
 import { expect, test } from "bun:test";
 import {
   CompactionRequest,
@@ -35,7 +35,7 @@ async function next(stream: Stream): Promise<string> {
   return [id, ...(created ? ["created"] : []), ...(canceled ? ["canceled"] : []), ...compaction, ...shown].join(" ");
 }
 
-test("watches are created in order, and bring each change once", () =>
+test("watches are created in order and deliver each change once", () =>
   onEtcd(async (client) => {
     const stream = watches(client);
     watch(stream, { key: bytes("a"), range_end: bytes("b"), prev_kv: true });
@@ -57,7 +57,7 @@ test("watches are created in order, and bring each change once", () =>
     stream.cancel();
   }));
 
-test("a watch begins in the past or in the future, and goes on after its client has closed its side", () =>
+test("a watch can start at a past or future revision, and continues after a half-close", () =>
   onEtcd(async (client) => {
     const { revision } = await put(client, "h", "1");
     await put(client, "h", "2");
@@ -76,7 +76,7 @@ test("a watch begins in the past or in the future, and goes on after its client 
     expect(later).toEqual(["0 PUT h=3", "0 PUT h=4", "1 PUT h=4"]);
   }));
 
-test("a watch of what is compacted is cancelled, and says from where on there is something", () =>
+test("a watch that starts before the compact revision is cancelled and reports that revision", () =>
   onEtcd(async (client) => {
     const { revision } = await put(client, "c", "1");
     const second = await put(client, "c", "2");
@@ -94,7 +94,7 @@ test("a watch of what is compacted is cancelled, and says from where on there is
     stream.cancel();
   }));
 
-test("progress is told once all watches of the stream have seen everything", () =>
+test("a progress response is sent once all watches of the stream have caught up", () =>
   withEtcd(3, async (client, { clients }) => {
     const stream = watches(client);
     watch(stream, { key: bytes("x"), range_end: new Uint8Array(0) });
@@ -110,7 +110,7 @@ test("progress is told once all watches of the stream have seen everything", () 
   }));
 
 test(
-  "all events of a revision come in one answer, or in marked fragments",
+  "all events of a revision arrive in one response, or in flagged fragments",
   () =>
     withEtcd(1, async (client, { cluster }) => {
       const value = "v".repeat(600_000);
@@ -137,7 +137,7 @@ test(
 const compact = (client: EtcdClient, revision: number): Promise<unknown> =>
   client.call("etcdserverpb.KV/Compact", [CompactionRequest, CompactionResponse], { revision });
 
-test("a watch from the compacted revision receives its deletes", () =>
+test("a watch that starts at the compact revision receives the deletes of that revision", () =>
   withEtcd(3, async (client) => {
     await put(client, "a", "1");
     await remove(client, "a");
@@ -173,7 +173,7 @@ test("a synced watch survives a compaction that its node applies together with t
     expect(await next(stream)).toBe("1 PUT idle=1");
   }));
 
-test("progress is periodic, and never below the start revision", () =>
+test("progress notifications are periodic and never precede the start revision", () =>
   withEtcd(
     1,
     async (client) => {
@@ -191,7 +191,7 @@ test("progress is periodic, and never below the start revision", () =>
     { watchProgressMs: 100 },
   ));
 
-test("under load, progress follows every earlier event and no later one", () =>
+test("under load, a progress response follows all earlier events and precedes all later events", () =>
   withEtcd(3, async (client) => {
     const stream = watches(client);
     const value = "v".repeat(20_000); // Enough to fill the flow-control window, so that events are queued.
@@ -212,7 +212,7 @@ test("under load, progress follows every earlier event and no later one", () =>
     }
   }));
 
-test("the history arrives in one response of at most 1,000 revisions", () =>
+test("past events arrive in responses of up to 1,000 revisions", () =>
   withEtcd(1, async (client) => {
     await Promise.all(Array.from({ length: 1010 }, () => put(client, "k", "v".repeat(3000))));
     const stream = watches(client);

@@ -98,7 +98,7 @@ test("a transaction needs the permissions of both branches at every depth", () =
     expect(await state()).toEqual(before);
   }));
 
-test("a transaction needs no permission beyond its parts", () =>
+test("a transaction needs only the permissions of its comparisons and operations", () =>
   withApp(async ({ app }) => {
     const nested = opTxn({ if: [is("r", "1", "s")], then: [opPut("w", "2"), opGet("r")], else: [opDelete("w1", "x")] });
     const request = { if: [is("r", "1")], then: [nested], else: [opPut("a", "", { ignore_value: true })] };

@@ -16,7 +16,7 @@ function fileOf(bytes: Uint8Array): FileBytes {
   };
 }
 
-test("GET /v1/snapshot holds every space, wherever it is hosted, and names those without a quorum", async () => {
+test("GET /v1/snapshot includes spaces hosted on any node, and lists spaces without a quorum", async () => {
   await withCluster(3, async (cluster) => {
     const { url } = cluster.one;
     await cluster.leader();

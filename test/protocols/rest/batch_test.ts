@@ -10,7 +10,7 @@ function post({ url }: ClusterNode, body: unknown, query = ""): Promise<Response
   });
 }
 
-test("operations are run in their order on any node, each with its own result", () =>
+test("a batch runs its operations in order on any node and returns a result for each", () =>
   withCluster(3, async (cluster) => {
     await cluster.leader();
     const ops = [
@@ -61,7 +61,7 @@ test("operations are run in their order on any node, each with its own result", 
     ]);
   }));
 
-test("a batch that is wrong somewhere does nothing", () =>
+test("an invalid batch is rejected without running any operation", () =>
   withCluster(
     1,
     async (cluster) => {
@@ -89,7 +89,7 @@ test("a batch that is wrong somewhere does nothing", () =>
     { batchBytesMax: 1000, queriesMax: 3 },
   ));
 
-test("without a leader every operation says so", () =>
+test("without a leader, every operation of a batch fails as not applied", () =>
   withCluster(3, async (cluster) => {
     const { id } = await cluster.follower();
     cluster.isolate(id);

@@ -1,4 +1,4 @@
-/** The routes about the node and its cluster, and requests that a node hands on or holds. */
+/** The node and cluster routes, and requests that a node forwards or queues. */
 import { expect, test } from "bun:test";
 import { expectFields } from "../../service/expect_fields.ts";
 import { errorOf, until, withCluster } from "../../service/service_cluster.ts";
@@ -20,7 +20,7 @@ function transfer({ url }: ClusterNode, body: string): Promise<Response> {
   return fetch(`${url}/v1/leader/transfer`, { method: "POST", body });
 }
 
-test("status, livez and readyz answer without waiting", () =>
+test("status, livez and readyz respond without waiting for a leader", () =>
   withCluster(3, async (cluster) => {
     const early = await fetch(`${cluster.one.url}/readyz`);
     expect(early.status).toBe(503);
@@ -39,7 +39,7 @@ test("status, livez and readyz answer without waiting", () =>
     });
   }));
 
-test("unknown routes and methods say what there is", () =>
+test("an unknown route or method gets an error that lists the supported routes or methods", () =>
   withCluster(1, async (cluster) => {
     const { url } = cluster.one;
     const nowhere = await fetch(`${url}/v1/keys`);
@@ -64,7 +64,7 @@ test("unknown routes and methods say what there is", () =>
     expectFields(await errorOf(handshake), { message: "Cannot open /rpc: the request is not a WebSocket handshake" });
   }));
 
-test("HEAD answers as GET without the body", () =>
+test("HEAD responds like GET, without the body", () =>
   withCluster(1, async (cluster) => {
     await cluster.leader();
     await put(cluster.one, "k", "12345");
@@ -78,7 +78,7 @@ test("HEAD answers as GET without the body", () =>
     expect((await fetch(`${cluster.one.url}/v1/leader/transfer`, { method: "HEAD" })).status).toBe(405);
   }));
 
-test("any node takes a write and a linearizable read", () =>
+test("any node serves writes and linearizable reads", () =>
   withCluster(3, async (cluster) => {
     await cluster.leader();
     for (const node of cluster.nodes) {
@@ -106,7 +106,7 @@ test("any node takes a write and a linearizable read", () =>
     );
   }));
 
-test("a request that comes before the first election waits for it", () =>
+test("a request that arrives before the first election waits for a leader", () =>
   withCluster(3, async (cluster) => {
     const answers = await Promise.all(
       cluster.nodes.flatMap((node) => [put(node, `early-${node.id}`, "v"), get(node, "nothing")]),
@@ -115,7 +115,7 @@ test("a request that comes before the first election waits for it", () =>
     await until(() => cluster.nodes.every(({ node }) => node.view(0).revision === 4));
   }));
 
-test("without a leader nothing is applied, and the answer comes before the time is up", () =>
+test("without a leader, a request fails with NO_LEADER and is not applied", () =>
   withCluster(3, async (cluster) => {
     await cluster.leader();
     const lone = await cluster.follower();
@@ -134,7 +134,7 @@ test("without a leader nothing is applied, and the answer comes before the time 
     expect((await get(cluster.one, "k")).status).toBe(404);
   }));
 
-test("a leader that is cut off does not know what becomes of a write, and confirms no read", () =>
+test("on a partitioned leader, a write fails with OUTCOME_UNKNOWN and a read with NO_QUORUM", () =>
   withCluster(3, async (cluster) => {
     const leader = await cluster.leader();
     cluster.isolate(leader.id);
@@ -147,7 +147,7 @@ test("a leader that is cut off does not know what becomes of a write, and confir
     expectFields(await errorOf(read), { code: "NO_QUORUM", applied: "no" });
   }));
 
-test("a write that was proposed and lost its leader is unknown, and runs at most once", () =>
+test("a write proposed by a leader that is then deposed is applied at most once", () =>
   withCluster(3, async (cluster) => {
     const leader = await cluster.leader();
     cluster.isolate(leader.id);
@@ -168,7 +168,7 @@ test("a write that was proposed and lost its leader is unknown, and runs at most
     if (read.status === 200) expect(read.headers.get("x-proa-version")).toBe("1");
   }));
 
-test("leadership is handed over, by the leader or through any other node", () =>
+test("leadership can be transferred through the leader or any other node", () =>
   withCluster(3, async (cluster) => {
     const first = await cluster.leader();
     const target = await cluster.follower();
@@ -194,7 +194,7 @@ test("leadership is handed over, by the leader or through any other node", () =>
     expectFields(await errorOf(stranger), { message: "Cannot transfer leadership: there is no node 9" });
   }));
 
-test("a bad body of a transfer is refused", () =>
+test("a transfer request with an invalid body is rejected", () =>
   withCluster(1, async (cluster) => {
     await cluster.leader();
     for (const body of ["{", "[]", "null", '{"to":"2"}', '{"to":0}', '{"to":1.5}', '{"two":2}', "x".repeat(70_000)]) {
@@ -206,7 +206,7 @@ test("a bad body of a transfer is refused", () =>
     expect(response.status).toBe(400);
   }));
 
-test("every field of the status has a name in snake_case, and keeps the one that it had", () =>
+test("every camelCase status field is also available in snake_case", () =>
   withCluster(1, async (cluster) => {
     const status: unknown = await (await fetch(`${cluster.one.url}/api/status`)).json();
     const names: string[] = [];

@@ -1,4 +1,4 @@
-/** `GET /v1/events` on real nodes: what is kept, what happens, what was missed. */
+/** `GET /v1/events` on real nodes: retained, live and missed events. */
 import { expect, test } from "bun:test";
 import { type ServerEvent, readServerEvents } from "../../../src/client/http/server_events.ts";
 import { defaultServiceLimits } from "../../../src/service/limits.ts";
@@ -41,7 +41,7 @@ async function put({ url }: ClusterNode, key: string): Promise<void> {
   expect((await fetch(`${url}/v1/kv/${key}`, { method: "PUT", body: "1" })).status).toBe(200);
 }
 
-test("a node tells what it keeps, then what happens, and goes on where a client was", async () => {
+test("the event stream returns retained events and resumes after Last-Event-ID", async () => {
   await withCluster(3, async (cluster) => {
     const leader = await cluster.leader();
     const url = `${leader.url}/v1/events`;
@@ -65,7 +65,7 @@ test("a node tells what it keeps, then what happens, and goes on where a client 
   });
 });
 
-test("what happens at about the same time leaves in one piece", async () => {
+test("events that occur close together are sent in one chunk", async () => {
   await withCluster(1, async ({ one }) => {
     const clock = new VirtualClock();
     const streams = new EventStreams({ node: one.node, clock, limits: defaultServiceLimits });
@@ -87,7 +87,7 @@ test("what happens at about the same time leaves in one piece", async () => {
   });
 });
 
-test("a client that was there before the node restarted is told so", async () => {
+test("a client that resumes from before a node restart gets a missed event", async () => {
   await withCluster(1, async (cluster) => {
     const { url } = await cluster.leader();
     const [first, second] = await read(`${url}/v1/events?follow=false`, { "last-event-id": "0-99" }, never);
@@ -99,7 +99,7 @@ test("a client that was there before the node restarted is told so", async () =>
   });
 });
 
-test("what is no kind, no id and no number is refused", async () => {
+test("an unknown event kind, a malformed event id and an invalid count are rejected", async () => {
   await withCluster(1, async ({ one }) => {
     const refused = async (query: string, headers: HeadersInit = {}): Promise<unknown> => {
       const response = await fetch(`${one.url}/v1/events?${query}`, { headers });
@@ -117,7 +117,7 @@ test("what is no kind, no id and no number is refused", async () => {
   });
 });
 
-test("a node that stops says so, and ends the stream", async () => {
+test("a stopping node ends the stream with a STOPPING error", async () => {
   await withCluster(1, async (cluster) => {
     const { url, service } = await cluster.leader();
     const events = await read(`${url}/v1/events`, {}, (event) => {

@@ -6,7 +6,7 @@ async function json(response: Response): Promise<unknown> {
   return await response.json();
 }
 
-test("keys are read at old revisions, and their history is listed", () =>
+test("a key can be read at past revisions, and its history can be listed", () =>
   withCluster(1, async (cluster) => {
     const { url } = cluster.one;
     await cluster.leader();
@@ -42,7 +42,7 @@ test("keys are read at old revisions, and their history is listed", () =>
     expect((await fetch(`${url}/v1/history`)).status).toBe(400);
   }));
 
-test("settings are changed for all nodes, and the leader compacts by them", () =>
+test("settings can be changed, and the leader compacts according to the new retention", () =>
   withCluster(1, async (cluster) => {
     const { url } = cluster.one;
     await cluster.leader();

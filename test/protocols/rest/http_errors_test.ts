@@ -1,4 +1,4 @@
-/** Errors for users: every code has its documented status, and says truthfully whether anything was applied. */
+/** Every error code has its documented HTTP status and reports correctly whether the request was applied. */
 import { expect, test } from "bun:test";
 import { readFileSync } from "node:fs";
 import { type ErrorCode, exitOfCode, ProaError } from "../../../src/lib/errors.ts";
@@ -7,7 +7,7 @@ import { statusOf } from "../../../src/protocols/rest/request/http_errors.ts";
 import { heldError, readTimeoutError, refusalError, transferError, unknownError } from "../../../src/service/errors.ts";
 import { TestCluster } from "../../store/groups/cluster.ts";
 
-test("the statuses are those of the documentation", () => {
+test("the HTTP status of each error code matches the documentation", () => {
   const text = readFileSync(new URL("../../../docs/reference/http.md", import.meta.url), "utf8");
   const documented = [...text.slice(text.indexOf("## Errors")).matchAll(/^\| (\d{3}) \| (.*) \|$/gm)].flatMap(
     ([, status, codes]) =>
@@ -23,7 +23,7 @@ test("the statuses are those of the documentation", () => {
   expect(checked).toBeGreaterThan(13);
 });
 
-test("a refusal never claims more than that nothing was applied", () => {
+test("every rejection reports that the request was not applied", () => {
   const node = new TestCluster({ nodes: 3 }).node(1);
   const reasons: readonly RefusalReason[] = [
     "notLeader",
@@ -48,7 +48,7 @@ test("a refusal never claims more than that nothing was applied", () => {
   );
 });
 
-test("only what was proposed is unknown", () => {
+test("only a proposed write has an unknown outcome", () => {
   for (const kind of ["leadershipLost", "stopping"] as const) expect(unknownError({ kind }).applied).toBe("unknown");
   expect(unknownError({ kind: "timeout", timeoutMs: 7 }).exit).toBe(4);
   expect(heldError("write", { kind: "refused", reason: "notLeader" }, 7).applied).toBe("no");
@@ -57,13 +57,13 @@ test("only what was proposed is unknown", () => {
   );
 });
 
-test("a read that was not confirmed names the leader that did not", () => {
+test("a read timeout is NO_QUORUM on a leader, READ_TIMEOUT on a follower, otherwise NO_LEADER", () => {
   expect(readTimeoutError({ id: 1, isSelf: true }, 5).code).toBe("NO_QUORUM");
   expect(readTimeoutError({ id: 1, isSelf: false }, 5).code).toBe("READ_TIMEOUT");
   expect(readTimeoutError({ id: null, isSelf: false }, 5).code).toBe("NO_LEADER");
 });
 
-test("a transfer that did not happen is refused, one that may have is unknown", () => {
+test("a failed transfer is reported as rejected, and an uncertain transfer as unknown", () => {
   const node = new TestCluster({ nodes: 3 }).node(1);
   const code = (outcome: Parameters<typeof transferError>[0]): string => transferError(outcome, node, 2).code;
   expect(code({ kind: "refused", reason: "learner" })).toBe("TRANSFER_REFUSED");

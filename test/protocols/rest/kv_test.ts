@@ -1,4 +1,4 @@
-/** The routes of keys over HTTP, asked as any client would, on a single node. */
+/** The key routes over HTTP, on a single node. */
 import { expect, test } from "bun:test";
 import { percentEncode } from "../../../src/client/keys/key_text.ts";
 import { expectFields } from "../../service/expect_fields.ts";
@@ -42,7 +42,7 @@ test("a key is written, read, overwritten and deleted", () =>
     });
   }));
 
-test("a body that is compressed, or a part, is refused and changes nothing", () =>
+test("a compressed or partial body is rejected and changes nothing", () =>
   withCluster(1, async (cluster) => {
     const { url } = cluster.one;
     await cluster.leader();
@@ -63,7 +63,7 @@ test("a body that is compressed, or a part, is refused and changes nothing", () 
     expect(cluster.one.node.view(0).revision).toBe(2);
   }));
 
-test("every answer carries the view of the node", () =>
+test("every response has headers with the node, leader, term, revision and applied index", () =>
   withCluster(1, async (cluster) => {
     const { url, node } = cluster.one;
     await cluster.leader();
@@ -77,7 +77,7 @@ test("every answer carries the view of the node", () =>
     }
   }));
 
-test("keys are any bytes, in the path or in the query", () =>
+test("a key may contain arbitrary bytes, in the path or in the query", () =>
   withCluster(1, async (cluster) => {
     const { url } = cluster.one;
     await cluster.leader();
@@ -125,7 +125,7 @@ test("keys are any bytes, in the path or in the query", () =>
     }
   }));
 
-test("a literal slash belongs to the key, and a folded path never becomes a range", () =>
+test("a literal slash is part of the key, and a normalized path never becomes a range", () =>
   withCluster(1, async (cluster) => {
     const { url } = cluster.one;
     await cluster.leader();
@@ -139,7 +139,7 @@ test("a literal slash belongs to the key, and a folded path never becomes a rang
     });
   }));
 
-test("an empty value is a value", () =>
+test("a key can have an empty value", () =>
   withCluster(1, async (cluster) => {
     const { url } = cluster.one;
     await cluster.leader();
@@ -149,7 +149,7 @@ test("an empty value is a value", () =>
     expect((await get.arrayBuffer()).byteLength).toBe(0);
   }));
 
-test("conditions mean what RFC 9110 says, for every method", () =>
+test("conditional headers follow RFC 9110 for every method", () =>
   withCluster(1, async (cluster) => {
     await cluster.leader();
     const { url } = cluster.one;
@@ -190,7 +190,7 @@ test("conditions mean what RFC 9110 says, for every method", () =>
     }
   }));
 
-test("If-None-Match and If-Match are compare-and-set", () =>
+test("If-None-Match and If-Match implement compare-and-set", () =>
   withCluster(1, async (cluster) => {
     const { url } = cluster.one;
     await cluster.leader();
@@ -211,7 +211,7 @@ test("If-None-Match and If-Match are compare-and-set", () =>
     expect(await json(deleted)).toEqual({ revision: 4, deleted: 1 });
   }));
 
-test("ranges are listed in the order of bytes, in pages", () =>
+test("ranges are listed in byte order and paginated", () =>
   withCluster(1, async (cluster) => {
     const { url } = cluster.one;
     await cluster.leader();
@@ -266,7 +266,7 @@ test("a range is deleted in one revision", () =>
     expect(await remove("?start=")).toEqual({ revision: 8, deleted: 1 });
   }));
 
-test("wrong requests are refused by name", () =>
+test("an invalid request is rejected with a message that names the mistake", () =>
   withCluster(1, async (cluster) => {
     const { url } = cluster.one;
     await cluster.leader();
@@ -304,7 +304,7 @@ test("wrong requests are refused by name", () =>
     expect(cluster.one.node.view(0).revision).toBe(1);
   }));
 
-test("keys and values over the limit are TOO_LARGE, and nothing is written", () =>
+test("oversized keys and values fail with TOO_LARGE, and nothing is written", () =>
   withCluster(1, async (cluster) => {
     const { url } = cluster.one;
     await cluster.leader();

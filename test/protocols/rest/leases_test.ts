@@ -1,4 +1,4 @@
-/** The routes of leases over HTTP, asked as any client would: on any node, with the time that the leader counts. */
+/** The lease routes over HTTP, on any node. The leader tracks the remaining time. */
 import { expect, test } from "bun:test";
 import { errorOf, until, withCluster } from "../../service/service_cluster.ts";
 
@@ -16,7 +16,7 @@ function put(url: string, path: string, body = "v"): Promise<Response> {
   return fetch(`${url}/v1/kv/${path}`, { method: "PUT", body });
 }
 
-test("a lease is granted, renewed, shown, listed and revoked with its keys, on a node that does not lead", () =>
+test("a follower can grant, renew, show, list and revoke leases", () =>
   withCluster(3, async (cluster) => {
     const { url } = await cluster.follower();
     expect(await fields(grant(url, { ttl: "1h" }))).toEqual({ status: 200, id: 1, ttl_ms: 3_600_000, revision: 1 });
@@ -53,7 +53,7 @@ test("a lease is granted, renewed, shown, listed and revoked with its keys, on a
     expect((await fetch(`${url}/v1/kv/a`)).status).toBe(404);
   }));
 
-test("a key that is put with a ttl is deleted when it ends, and a watch reports that", () =>
+test("a key with a TTL is deleted on expiry, and a watch reports the delete", () =>
   withCluster(1, async (cluster) => {
     const { url, node } = cluster.one;
     await cluster.leader();
@@ -69,7 +69,7 @@ test("a key that is put with a ttl is deleted when it ends, and a watch reports 
     expect(await fields(fetch(`${url}/v1/leases`))).toMatchObject({ count: 0, leases: [] });
   }));
 
-test("a lease hangs on transactions and batches as on single puts", () =>
+test("puts in transactions and batches can attach keys to a lease", () =>
   withCluster(1, async (cluster) => {
     const { url } = cluster.one;
     await cluster.leader();
@@ -103,7 +103,7 @@ test("a lease hangs on transactions and batches as on single puts", () =>
     expect(await fields(fetch(`${url}/v1/leases/7`, { method: "DELETE" }))).toMatchObject({ deleted: 2 });
   }));
 
-test("what is wrong is refused, and says what would be right", () =>
+test("invalid lease requests are rejected with a specific message", () =>
   withCluster(1, async (cluster) => {
     const { url } = cluster.one;
     await cluster.leader();
@@ -137,7 +137,7 @@ test("what is wrong is refused, and says what would be right", () =>
     expect((await fetch(`${url}/v1/kv/k`)).status).toBe(404);
   }));
 
-test("a grant with an Idempotency-Key is made once", () =>
+test("a repeated grant with an Idempotency-Key creates only one lease", () =>
   withCluster(1, async (cluster) => {
     const { url } = cluster.one;
     await cluster.leader();
@@ -150,7 +150,7 @@ test("a grant with an Idempotency-Key is made once", () =>
     expect(await fields(fetch(`${url}/v1/leases`))).toMatchObject({ count: 1 });
   }));
 
-test("questions wait for a leader, and are answered by the next one with what is left", () =>
+test("lease queries wait during a leader change and are served by the new leader", () =>
   withCluster(3, async (cluster) => {
     const old = await cluster.leader();
     await grant(old.url, { ttl: "1m", id: 7 });

@@ -1,4 +1,4 @@
-/** `/v1/members` on real nodes: what it shows, what it changes, and how it says no; and what a node says that has left. */
+/** `/v1/members` on real nodes: listing, changes, rejections, and the responses of a removed node. */
 import { expect, test } from "bun:test";
 import { connect, type WatchedRevision } from "../../../src/mod.ts";
 import { expectFields } from "../../service/expect_fields.ts";
@@ -50,7 +50,7 @@ async function grow(cluster: ServiceCluster, id: number): Promise<ClusterNode> {
   return joined;
 }
 
-test("a node is added, promoted and removed, through whichever node is asked", () =>
+test("a node can be added, promoted and removed through a follower", () =>
   withCluster(2, async (cluster) => {
     const leader = await cluster.leader();
     const follower = await cluster.follower();
@@ -86,7 +86,7 @@ test("a node is added, promoted and removed, through whichever node is asked", (
     expectFields(await shown(next), { retired: [leader.id], leader: next.id });
   }));
 
-test("a plan says what would be, and does nothing", () =>
+test("a plan reports the resulting membership without changing it", () =>
   withCluster(3, async (cluster) => {
     const leader = await cluster.leader();
     const follower = await cluster.follower();
@@ -101,7 +101,7 @@ test("a plan says what would be, and does nothing", () =>
     expect(await shown(leader)).toEqual(before);
   }));
 
-test("what cannot be done is refused with a reason and a hint, with --plan and without", () =>
+test("an invalid membership change is rejected with a reason and a hint, with or without --plan", () =>
   withCluster(3, async (cluster) => {
     const leader = await cluster.leader();
     const gone = await cluster.follower();
@@ -137,7 +137,7 @@ test("what cannot be done is refused with a reason and a hint, with --plan and w
     }
   }));
 
-test("a change that would leave no majority of those that answer is refused", () =>
+test("a change that would leave no reachable majority is rejected", () =>
   withCluster(3, async (cluster) => {
     const leader = await cluster.leader();
     const silent = await cluster.follower();
@@ -163,7 +163,7 @@ test("a change that would leave no majority of those that answer is refused", ()
     ]);
   }));
 
-test("a change waits a moment for a node that is needed and does not answer", () =>
+test("a change waits briefly for an unresponsive node that the quorum needs", () =>
   withCluster(3, async (cluster) => {
     const leader = await cluster.leader();
     const silent = await cluster.follower();
@@ -176,7 +176,7 @@ test("a change waits a moment for a node that is needed and does not answer", ()
     expect((await answered).status).toBe(200);
   }));
 
-test("a learner that is not up does not become a voter", () =>
+test("a learner that is down cannot be promoted", () =>
   withCluster(1, async (cluster) => {
     const leader = await cluster.leader();
     await done(leader, { add: { id: 2, replicate: "h:1", service: "h:2" } });
@@ -187,7 +187,7 @@ test("a learner that is not up does not become a voter", () =>
     ]);
   }));
 
-test("a body that is no change is refused", () =>
+test("a body that is not a valid membership change is rejected", () =>
   withCluster(1, async (cluster) => {
     const leader = await cluster.leader();
     const server = { id: 2, replicate: "h:1", service: "h:2" };
@@ -220,7 +220,7 @@ test("a body that is no change is refused", () =>
     expectFields(await shown(leader), { voters: [1], learners: [] });
   }));
 
-test("M11 a removed node says so to every client, at once, and where the others are", () =>
+test("M11 a removed node fails requests immediately with REMOVED and lists the other members", () =>
   withCluster(3, async (cluster) => {
     const leader = await cluster.leader();
     const gone = await cluster.follower();
@@ -253,7 +253,7 @@ test("M11 a removed node says so to every client, at once, and where the others 
     expect((await fetch(`${key}?consistency=stale`)).status).toBe(404); // what it had applied it may still show
   }));
 
-test("M11 a program whose only endpoint was removed finds the others through it", () =>
+test("M11 a client whose only endpoint was removed discovers the other members through it", () =>
   withCluster(3, async (cluster) => {
     const leader = await cluster.leader();
     const gone = await cluster.follower();
@@ -272,7 +272,7 @@ test("M11 a program whose only endpoint was removed finds the others through it"
     expect((await client.get("after"))?.text).toBe("2");
   }));
 
-test("four nodes take the place of two, one after the other", () =>
+test("a two-node cluster grows to four nodes and then retires the original two", () =>
   withCluster(2, async (cluster) => {
     await cluster.leader();
     await grow(cluster, 3);

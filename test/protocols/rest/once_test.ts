@@ -7,7 +7,7 @@ import { systemClock } from "../../../src/runtime/system_clock.ts";
 import { readResult, writeOnce, writePut } from "../../../src/wire/mod.ts";
 import { errorOf, withCluster } from "../../service/service_cluster.ts";
 
-test("a request with an Idempotency-Key takes effect once, and is answered alike every time", () =>
+test("a request with an Idempotency-Key is applied once, and retries get the same response", () =>
   withCluster(1, async (cluster) => {
     const { url } = cluster.one;
     await cluster.leader();
@@ -41,7 +41,7 @@ test("a request with an Idempotency-Key takes effect once, and is answered alike
     expect(await (await fetch(`${url}/v1/kv/k`)).text()).toBe("x");
   }));
 
-test("an id that another request had is refused with 422, by every node and after a change of leaders", () =>
+test("every node rejects a reused request id with 422, even after a leader change", () =>
   withCluster(3, async (cluster) => {
     const leader = await cluster.leader();
     const applied = String(leader.node.view(0).appliedIndex);
@@ -65,7 +65,7 @@ test("an id that another request had is refused with 422, by every node and afte
     expect(leader.node.view(0).revision).toBe(2);
   }));
 
-test("a fingerprint says what makes a request the same, whatever is in its body", () =>
+test("an Idempotency-Fingerprint identifies a request regardless of its body", () =>
   withCluster(1, async (cluster) => {
     await cluster.leader();
     const { url } = cluster.one;
@@ -82,7 +82,7 @@ test("a fingerprint says what makes a request the same, whatever is in its body"
     expect(await (await fetch(`${url}/v1/kv/n`)).text()).toBe("1");
   }));
 
-test("the same holds for the binary protocol, and what an older node wrote is answered as it was", () =>
+test("the binary protocol deduplicates requests, including those forwarded by an older node", () =>
   withCluster(1, async (cluster) => {
     await cluster.leader();
     const { service, node } = cluster.one;

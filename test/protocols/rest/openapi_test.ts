@@ -1,4 +1,4 @@
-/** The OpenAPI document is what the routes do: each route is in it, each thing in it is seen in real answers, and nothing else is. */
+/** The OpenAPI document matches the routes: every route is documented, and real responses match and cover the document. */
 import { expect, test } from "bun:test";
 import { eventJson } from "../../../src/events/mod.ts";
 import { demoRoute } from "../../../src/protocols/rest/cluster/demo_routes.ts";
@@ -16,7 +16,7 @@ import { errorOf, until, withCluster } from "../../service/service_cluster.ts";
 const json = (value: unknown): { readonly body: string } => ({ body: JSON.stringify(value) });
 const quick = { headers: { "x-proa-timeout-ms": "60" } };
 
-test("every route is described, and every description has its route", () => {
+test("every route is documented, and every documented operation has a route", () => {
   const orders = { isSecret: () => false, reload: () => undefined, list: () => [] };
   const desk = { ...orders, state: () => ({}), run: () => Promise.resolve({ exit: 0, output: {} }) };
   const served = [...routes, faultRoute(orders), demoRoute(desk)].flatMap(({ path, methods }) =>
@@ -29,7 +29,7 @@ test("every route is described, and every description has its route", () => {
   expect(Object.keys(operationDocs).filter((operation) => !served.includes(operation))).toEqual([]);
 });
 
-test("real answers of every route are as described, and all that is described is seen", async () => {
+test("real responses match the OpenAPI document and cover everything in it", async () => {
   const served: DescribedApi[] = [];
   await withCluster(1, async (cluster) => {
     await cluster.leader();

@@ -1,4 +1,4 @@
-/** `GET /v1/snapshot` on real nodes: one moment of the store, while it goes on; few at a time; broken off, never cut short in silence. */
+/** `GET /v1/snapshot` on real nodes: point-in-time consistency, the concurrency limit, and aborted downloads. */
 import { expect, test } from "bun:test";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -49,7 +49,7 @@ async function bytesOf(response: Response): Promise<Uint8Array> {
 const put = ({ url }: ClusterNode, key: string, body: string): Promise<Response> =>
   fetch(`${url}/v1/kv/${key}`, { method: "PUT", body });
 
-test("it is the store as it was when it was asked for, whatever is written meanwhile, and each node has it", () =>
+test("every node serves a point-in-time snapshot that later writes do not affect", () =>
   withCluster(3, async (cluster) => {
     const leader = await cluster.leader();
     const big = "v".repeat(300_000);
@@ -76,7 +76,7 @@ test("it is the store as it was when it was asked for, whatever is written meanw
     }
   }));
 
-test("a node without a majority refuses it, and gives what it has where that is enough", () =>
+test("a node without a quorum serves a snapshot only with consistency=stale", () =>
   withCluster(3, async (cluster) => {
     const leader = await cluster.leader();
     await put(leader, "a", "1");
@@ -89,14 +89,14 @@ test("a node without a majority refuses it, and gives what it has where that is 
       expect((await fetch(`${leader.url}/v1/snapshot?${query}`)).status).toBe(400);
   }));
 
-test("a node that knows nothing yet has none", () =>
+test("a node that has applied nothing yet rejects a snapshot request", () =>
   withCluster(3, async (cluster) => {
     cluster.isolate(1);
     const refused = await fetch(`${cluster.one.url}/v1/snapshot?consistency=stale`);
     expect([refused.status, (await errorOf(refused))["code"]]).toEqual([503, "NO_LEADER"]);
   }));
 
-test("only a few are sent at a time; a cancelled one makes room, and one that is not read is cancelled", () =>
+test("concurrent snapshots are limited, and a cancelled or stalled download frees its slot", () =>
   withCluster(
     1,
     async (cluster) => {
@@ -128,7 +128,7 @@ test("only a few are sent at a time; a cancelled one makes room, and one that is
     { snapshotsMax: 2, snapshotPauseMsMax: 300 },
   ));
 
-test("a stopping node cancels it, so that no client takes it for complete", () =>
+test("a stopping node aborts a snapshot download so that it cannot appear complete", () =>
   withCluster(1, async (cluster) => {
     await cluster.leader();
     const value = "v".repeat(1 << 20);

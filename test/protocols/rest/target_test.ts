@@ -1,4 +1,4 @@
-/** Request targets: paths and queries as they came, and every way in which a query can be wrong. */
+/** Parsing of request targets: raw paths and queries, and invalid queries. */
 import { expect, test } from "bun:test";
 import {
   bytesParameter,
@@ -9,7 +9,7 @@ import {
   parseTarget,
 } from "../../../src/protocols/rest/request/target.ts";
 
-test("a target is taken from the URL as it stands", () => {
+test("the request target is parsed from the URL without normalization", () => {
   expect(parseTarget("http://h:1/v1/kv/a//b/../c%2F?x=1?&y=/")).toEqual({
     path: "/v1/kv/a//b/../c%2F",
     query: "x=1?&y=/",
@@ -19,7 +19,7 @@ test("a target is taken from the URL as it stands", () => {
   expect(() => parseTarget("http://h/v1/kv/a#b")).toThrow("Cannot read the request target: it has a #");
 });
 
-test("a query has known names, each once", () => {
+test("unknown and duplicate query parameters are rejected", () => {
   expect([...parseQuery("a=1&&b=&c", ["a", "b", "c"])]).toEqual([
     ["a", "1"],
     ["b", ""],
@@ -29,7 +29,7 @@ test("a query has known names, each once", () => {
   expect(() => parseQuery("__proto__=1", ["a"])).toThrow('unknown query parameter "__proto__"');
 });
 
-test("an unknown name is answered with the nearest, or with all", () => {
+test("the hint for an unknown parameter suggests the closest name or lists all names", () => {
   const hintFor = (query: string, known: readonly string[]): unknown => {
     try {
       parseQuery(query, known);
@@ -44,7 +44,7 @@ test("an unknown name is answered with the nearest, or with all", () => {
   expect(hintFor(`${"x".repeat(100_000)}=1`, ["limit"])).toBe("this request takes limit");
 });
 
-test("parameters are bytes, choices and integers", () => {
+test("parameters are parsed as bytes, choices or integers", () => {
   const query = parseQuery("k=a%FF+%2B%00é&c=stale&n=12", ["k", "c", "n", "none"]);
   expect(bytesParameter(query, "k")).toEqual(Uint8Array.of(0x61, 0xff, 0x20, 0x2b, 0, 0xc3, 0xa9));
   expect(bytesParameter(query, "none")).toBeNull();
@@ -57,7 +57,7 @@ test("parameters are bytes, choices and integers", () => {
   }
 });
 
-test("paths that URL libraries fold are recognised", () => {
+test("paths that URL libraries would normalize are detected", () => {
   for (const path of [".", "..", "a/../b", "a/.", "%2e", "a/%2E./b", "%2e%2E", "a\\b"])
     expect(isFoldable(path)).toBe(true);
   for (const path of ["", "a", "...", ".a", "a.", "a//b", "a%2F..%2Fb", "%2F"]) expect(isFoldable(path)).toBe(false);

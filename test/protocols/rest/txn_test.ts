@@ -1,4 +1,4 @@
-/** `POST /v1/txn` as any client would ask it, on a single node. */
+/** `POST /v1/txn` over HTTP, on a single node. */
 import { expect, test } from "bun:test";
 import { errorOf, withCluster } from "../../service/service_cluster.ts";
 

@@ -3,7 +3,7 @@ import { expect, test } from "bun:test";
 import { withCluster } from "../../service/service_cluster.ts";
 import { basic, enableUsers, errorIn, send } from "../../service/users.ts";
 
-test("transactions, conditional writes and batches deny a forbidden part whatever the state of its key", () =>
+test("transactions, conditional writes and batches deny a forbidden operation even on a missing key", () =>
   withCluster(1, async (cluster) => {
     const { url, node } = await cluster.leader();
     for (const key of ["app/a", "other"]) await send(url, `PUT /v1/kv/${key}`, { body: "1" });

@@ -124,7 +124,7 @@ test("batches are written and read on any node, with one result for each command
     }
   }));
 
-test("many requests are in flight on one connection, and each gets its own answer", () =>
+test("concurrent requests on one connection each get their own response", () =>
   withCluster(3, async (cluster) => {
     await cluster.leader();
     await withConnection(await cluster.follower(), async (connection) => {
@@ -143,7 +143,7 @@ test("many requests are in flight on one connection, and each gets its own answe
     });
   }));
 
-test("a request that breaks a rule is invalid, and the connection goes on", () =>
+test("an invalid request is rejected, and the connection stays open", () =>
   withCluster(1, async (cluster) => {
     await cluster.leader();
     await withConnection(cluster.one, async (connection) => {
@@ -179,7 +179,7 @@ test("a request that breaks a rule is invalid, and the connection goes on", () =
     });
   }));
 
-test("a request that was handed on too often is not handed on again", () =>
+test("a request that has reached the hop limit is not forwarded again", () =>
   withCluster(3, async (cluster) => {
     await cluster.leader();
     const follower = await cluster.follower();
@@ -201,7 +201,7 @@ test("a request that was handed on too often is not handed on again", () =>
     });
   }));
 
-test("a write that may have been committed is unknown", () =>
+test("a write that may have been committed fails with OUTCOME_UNKNOWN", () =>
   withCluster(3, async (cluster) => {
     const leader = await cluster.leader();
     cluster.isolate(leader.id);
@@ -212,7 +212,7 @@ test("a write that may have been committed is unknown", () =>
     });
   }));
 
-test("what waits is bounded: the request beyond is OVERLOADED", () =>
+test("a request beyond the limit of waiting requests fails with OVERLOADED", () =>
   withCluster(
     3,
     async (cluster) => {
@@ -231,7 +231,7 @@ test("what waits is bounded: the request beyond is OVERLOADED", () =>
     { heldRequestsMax: 2 },
   ));
 
-test("a stopping node answers every waiting request", () =>
+test("a stopping node responds to every waiting request", () =>
   withCluster(3, async (cluster) => {
     await cluster.leader();
     const lone = await cluster.follower();
@@ -247,7 +247,7 @@ test("a stopping node answers every waiting request", () =>
     });
   }));
 
-test("a broken frame is answered where its id can be read, and ends the connection where not", () =>
+test("a malformed frame gets an error if its id is readable, and otherwise closes the connection", () =>
   withCluster(1, async (cluster) => {
     await cluster.leader();
     const { socket, received, closed } = await rawSocket(cluster.one);
@@ -263,7 +263,7 @@ test("a broken frame is answered where its id can be read, and ends the connecti
     expect(cluster.one.service.counters.framesCorrupt).toBe(2);
   }));
 
-test("text and messages over the limit end the connection", () =>
+test("a text message or an oversized message closes the connection", () =>
   withCluster(
     1,
     async (cluster) => {
@@ -277,7 +277,7 @@ test("text and messages over the limit end the connection", () =>
     { messageBytesMax: 10_000 },
   ));
 
-test("frames that are damaged anywhere never harm the node", () =>
+test("the node keeps serving after randomly corrupted frames", () =>
   withCluster(1, async (cluster) => {
     await cluster.leader();
     const random = seededRandom(42);
@@ -335,7 +335,7 @@ test("a client is dropped if the unread responses to its writes exceed the limit
     { unreadBytesMax: 2 * 1024 * 1024 },
   ));
 
-test("ranges are queries too", () =>
+test("a read request can contain a range query", () =>
   withCluster(1, async (cluster) => {
     await cluster.leader();
     await withConnection(cluster.one, async (connection) => {
@@ -346,7 +346,7 @@ test("ranges are queries too", () =>
     });
   }));
 
-test("every node reports its status at once, with or without a leader, and refuses a body in that request", () =>
+test("a follower serves a status request, and rejects a status request with a body", () =>
   withCluster(3, async (cluster) => {
     const { id } = await cluster.leader();
     await withConnection(await cluster.follower(), async (connection) => {

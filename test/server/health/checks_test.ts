@@ -19,13 +19,13 @@ function checkOf(hashes: string): HashCheck {
   return check;
 }
 
-test("only a majority of the voters with one hash outvotes a replica", () => {
+test("a replica is outvoted only if a majority of voters agree on a different hash", () => {
   const found = ["aaa", "abb", "aab", "ab", "abc", "abcbb"].map((hashes) => checkOf(hashes).mismatch(three)?.majority);
   expect(found).toEqual([undefined, "peers", "self", null, null, null]);
   expect(checkOf("abb").mismatch({ voters: [1, 2, 3], outgoing: [1, 4, 5] })?.majority).toBe(null);
 });
 
-test("hashes are compared only at equal indexes, also when this replica gets there last", () => {
+test("hashes are compared only at equal indexes, even if this replica reaches the index last", () => {
   const check = checkOf("a");
   for (const peer of [2, 3]) check.add(peer, { index: 128, hash: "b" });
   expect(check.mismatch(three)).toBe(null);
@@ -63,19 +63,19 @@ function afterRestart(changes: Partial<Incarnation>): Incarnations {
   return seen;
 }
 
-test("a restart raises nothing, even if a report of the old process arrives late", () => {
+test("a restart raises no alarm, even if a report from the old process arrives late", () => {
   const seen = afterRestart({});
   expect([seen.repeatedBoot, seen.shortLogs]).toEqual([null, []]);
   seen.add(first, 9000);
   expect([seen.repeatedBoot, seen.shortLogs, seen.isCloned(9000)]).toEqual([null, [], false]);
 });
 
-test("a repeated boot count or a shorter log shows a rollback", () => {
+test("a repeated boot count or a shorter log indicates a rollback", () => {
   expect(afterRestart({ boot: 5 }).repeatedBoot).toBe(5);
   expect(afterRestart({ logs: [[0, 39, 39]] }).shortLogs).toEqual([{ group: 0, isRefilled: false }]);
 });
 
-test("a shorter log of any space shows a rollback until it is refilled or the node is repaired", () => {
+test("a shorter log in any space indicates a rollback until it is refilled or the node is repaired", () => {
   const seen = afterRestart({ logs: [[0, 40, 40]] });
   const report = (changes: Partial<Incarnation>) => {
     seen.add({ ...first, process: 2, boot: 6, ...changes }, 3000);
@@ -87,7 +87,7 @@ test("a shorter log of any space shows a rollback until it is refilled or the no
   expect(report({ process: 3, boot: 1007, logs: [[7, 8, 8]] })).toEqual([]);
 });
 
-test("alternating processes are a clone until one of them stops", () => {
+test("alternating reports from two processes indicate a clone until one process stops", () => {
   const seen = new Incarnations();
   for (let second = 1; second <= 6; second++) seen.add({ ...first, process: second % 2 }, 1000 * second);
   expect([seen.isCloned(6000), seen.repeatedBoot, seen.isCloned(30_000)]).toEqual([true, null, false]);
@@ -117,7 +117,7 @@ test("the memory limit is the lowest limit on the cgroup path", () =>
     expect(memoryLimit(root)).toBe(7000);
   }));
 
-test("quarantine.json of version 0.2.0 is read, and a damaged file still quarantines the node", () =>
+test("quarantine.json of version 0.2.0 is read, and a corrupt file still quarantines the node", () =>
   inTempDirectory((directory) => {
     const path = join(directory, "quarantine.json");
     expect(readQuarantine(directory, 2)).toBe(null);

@@ -1,4 +1,4 @@
-/** How much is let in: at most a bound, which follows from how long the others waited. */
+/** Admission control: the limit on pending writes adapts to the measured wait time. */
 import { expect, test } from "bun:test";
 import { Admission } from "../../../src/driver/admission.ts";
 
@@ -14,22 +14,22 @@ function fill(admission: Admission, now: number, waitedMs: number): number {
   return admitted;
 }
 
-test("the bound halves once for all requests that waited too long together, and never below a mebibyte", () => {
+test("the admission limit halves once per batch of slow requests, down to 1 MiB", () => {
   const admission = new Admission(limits);
   expect([0, 1000, 2000, 3000].map((now) => fill(admission, now, 400))).toEqual([16, 8, 4, 4]);
 });
 
-test("it grows while the others wait for a short time only, up to the limit", () => {
+test("the admission limit grows up to its maximum while waits are short", () => {
   const admission = new Admission(limits);
   expect([0, 1000, 2000, 3000, 4000].map((now) => fill(admission, now, 20))).toEqual([16, 32, 64, 128, 128]);
 });
 
-test("it stays where the wait is as it should be", () => {
+test("the admission limit stays constant while waits are near the target", () => {
   const admission = new Admission(limits);
   expect([0, 1000, 2000].map((now) => fill(admission, now, 100))).toEqual([16, 16, 16]);
 });
 
-test("a request that is alone always fits, and what is refused or lost leaves its room", () => {
+test("a single request is always admitted, and a failed request releases its capacity", () => {
   const admission = new Admission({ ...limits, waitingBytesMax: 10, waitingWritesMax: 1 });
   const large = { bytes: 1000, count: 50 };
   expect(admission.admits(large)).toBe(true);

@@ -1,4 +1,4 @@
-/** Batches: what is copied, what is taken over where it lies, and that all of it stays in order. */
+/** The batcher: which requests are copied, which are used in place, and their order. */
 import { expect, test } from "bun:test";
 import { storeFormat } from "../../../src/store/groups/store_machine.ts";
 import { Batcher } from "../../../src/driver/batcher.ts";
@@ -22,7 +22,7 @@ function payloadsOf(batcher: Batcher): Uint8Array[] {
   return payloads;
 }
 
-test("few commands are copied one after the other, and their bytes are free at once", () => {
+test("small requests are copied into one payload, so their buffers can be reused immediately", () => {
   const batcher = new Batcher(1024 * 1024, storeFormat);
   const commands = inFrame(1, 3);
   batcher.add({ commands, count: 1, owned: true }, part);
@@ -31,7 +31,7 @@ test("few commands are copied one after the other, and their bytes are free at o
   expect(payloadsOf(batcher)).toEqual([Uint8Array.of(payloadVersion, 1, 1, 1, 2, 2)]);
 });
 
-test("many commands that are owned become a payload where they lie, in their order", () => {
+test("a large owned request becomes a payload without a copy, and order is preserved", () => {
   const batcher = new Batcher(1024 * 1024, storeFormat);
   const commands = inFrame(2, large);
   batcher.add({ commands: inFrame(1, 3), count: 1, owned: true }, part);
@@ -43,7 +43,7 @@ test("many commands that are owned become a payload where they lie, in their ord
   expect([adopted?.length, adopted?.[0], adopted?.[1]]).toEqual([1 + large, payloadVersion, 2]);
 });
 
-test("many commands that are not owned are copied, and nothing before them is touched", () => {
+test("a large borrowed request is copied, and the preceding bytes of its buffer are unchanged", () => {
   const batcher = new Batcher(1024 * 1024, storeFormat);
   const commands = inFrame(2, large);
   batcher.add({ commands, count: 1 }, part);

@@ -47,7 +47,7 @@ test("E9 the next follower campaigns if the first one is behind", () => {
   expect(followers.map(leads)).toEqual([false, true]);
 });
 
-test("E9 a false report on one follower does not depose the leader", () => {
+test("E9 a false peer-down report on one follower does not depose the leader", () => {
   const { cluster, leader, followers } = started();
   const { term } = leader.view(0);
   cluster.transports.get(followers[0]?.id ?? 0)?.onPeerDown?.(leader.id);
@@ -55,7 +55,7 @@ test("E9 a false report on one follower does not depose the leader", () => {
   expect(leader.view(0)).toMatchObject({ role: "leader", term });
 });
 
-test("E9 R4 followers wait for a lease that is in use, and only for such a lease", () => {
+test("E9 R4 followers wait for the leader lease to expire only if the lease is in use", () => {
   for (const isInUse of [true, false]) {
     const { cluster, leader, followers } = started();
     cluster.get(leader, "k", "lease");
@@ -70,7 +70,7 @@ test("E9 R4 followers wait for a lease that is in use, and only for such a lease
   }
 });
 
-test("R4 R6 a lease ends before followers with shorter timeouts elect, even if they restart", () => {
+test("R4 R6 a lease expires before followers with shorter timeouts elect a leader, even across restarts", () => {
   const short = { electionTimeoutMs: 60, heartbeatMs: 20 };
   for (const restarts of ["before", "after"]) {
     const cluster = new TestCluster({ nodes: 3, limits: { electionTimeoutMs: 8000, heartbeatMs: 20 } });

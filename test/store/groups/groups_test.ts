@@ -1,4 +1,4 @@
-/** Many groups on the same nodes: founded, joined and dropped as the directory says, whatever each node missed of it. */
+/** Multiple groups on the same nodes: creation, membership and removal follow the space directory. */
 import { describe, expect, test } from "bun:test";
 import { ByteWriter } from "../../../src/lib/byte_writer.ts";
 import type { GuardedOutcome, MembershipRequest, SpaceVoters } from "../../../src/store/groups/mod.ts";
@@ -68,7 +68,7 @@ class SpacesCluster extends TestCluster {
   }
 }
 
-test("each space has keys, revisions and a leader of its own, and a restart brings all back", () => {
+test("each space has its own keys, revisions and leader, and recovers after a restart", () => {
   const cluster = new SpacesCluster({ nodes: 3 });
   const [a, b] = [cluster.create("a"), cluster.create("b")];
   cluster.until(() => cluster.hostsOf(b).length === 3);
@@ -89,7 +89,7 @@ test("each space has keys, revisions and a leader of its own, and a restart brin
   expect(cluster.leader().view(0).revision).toBe(1);
 });
 
-test("a new space has a leader long before an election timeout is over, and leaders are spread over the founders", () => {
+test("new spaces elect leaders well within an election timeout, spread over the founding nodes", () => {
   const cluster = new SpacesCluster({ nodes: 3 });
   const groups = Array.from({ length: 6 }, (_, at) => cluster.create(`s${at}`));
   cluster.advance(cluster.limits.electionTimeoutMs / 4);
@@ -97,7 +97,7 @@ test("a new space has a leader long before an election timeout is over, and lead
   expect(leaders.toSorted()).toEqual([1, 1, 2, 2, 3, 3]);
 });
 
-test("after a start of all nodes each space has a leader as soon as votes may be given, spread over the nodes", () => {
+test("after a full restart, spaces elect leaders as soon as voting is allowed, spread evenly", () => {
   const cluster = new SpacesCluster({ nodes: 3 });
   const groups = Array.from({ length: 12 }, (_, at) => cluster.create(`s${at}`));
   cluster.until(() => cluster.hostsOf(groups.at(-1) ?? 0).length === 3);
@@ -108,7 +108,7 @@ test("after a start of all nodes each space has a leader as soon as votes may be
   expect(leaders.toSorted()).toEqual([1, 1, 1, 1, 2, 2, 2, 2, 3, 3, 3, 3]);
 });
 
-test("a removed space leaves no node anything of it, nor comes back by a replay of the directory (rule G1)", () => {
+test("a removed space is deleted from every node and is not recreated by log replay (rule G1)", () => {
   const cluster = new SpacesCluster({ nodes: 3 });
   const group = cluster.create("gone");
   cluster.until(() => cluster.hostsOf(group).length === 3);
@@ -127,7 +127,7 @@ test("a removed space leaves no node anything of it, nor comes back by a replay 
   expect(boots).toEqual(new Set([0]));
 });
 
-test("a founder that was down at the creation founds the group when it returns, and one that missed all of it does not", () => {
+test("a founding node that was down creates existing spaces on restart, but not removed spaces", () => {
   const cluster = new SpacesCluster({ nodes: 3 });
   const down = cluster.follower().id;
   cluster.crash(down);
@@ -141,7 +141,7 @@ test("a founder that was down at the creation founds the group when it returns, 
   cluster.until(() => cluster.hostsOf(short).length === 0);
 });
 
-test("a node hosts no group before the directory names it, nor one that it does not found", () => {
+test("a new space is hosted only on its founding nodes", () => {
   const cluster = new SpacesCluster({ nodes: 3 });
   const group = cluster.create("pair", [1, 2]);
   cluster.putIn(group, "key", "value");
@@ -150,7 +150,7 @@ test("a node hosts no group before the directory names it, nor one that it does 
   expect(cluster.node(3).whereIs(group).toSorted()).toEqual([1, 2]);
 });
 
-test("a snapshot of the directory's group makes up for creations and removals that a node missed", () => {
+test("a snapshot of the default group applies the space creations and removals a node missed", () => {
   const limits = { snapshotEntries: 8, trailingEntries: 1 };
   const cluster = new SpacesCluster({ nodes: 3, limits });
   const gone = cluster.create("gone");
@@ -166,7 +166,7 @@ test("a snapshot of the directory's group makes up for creations and removals th
   cluster.until(() => cluster.node(down).hosts(fresh) && !cluster.node(down).hosts(gone));
 });
 
-test("a client whose space is removed gets an end of its request", () => {
+test("a pending request completes when its space is removed", () => {
   const cluster = new SpacesCluster({ nodes: 3 });
   const group = cluster.create("short");
   const leader = cluster.leader(group);
@@ -179,7 +179,7 @@ test("a client whose space is removed gets an end of its request", () => {
   cluster.until(() => put.end !== null);
 });
 
-test("a write of one group that is on disk lets go no promise of another (rule G2)", () => {
+test("a durable write of one group does not release another group's acknowledgements (rule G2)", () => {
   const cluster = new SpacesCluster({ nodes: 3 });
   const [a, b] = [cluster.create("a"), cluster.create("b")];
   for (const group of [a, b]) cluster.putIn(group, "key", "1");
@@ -211,7 +211,7 @@ test("a write of one group that is on disk lets go no promise of another (rule G
   cluster.until(() => matched(b) === cluster.leader(b).status(b).last_index);
 });
 
-describe("a space in which nothing happens rests (rule G3)", () => {
+describe("quiescence of idle spaces (rule G3)", () => {
   /** Spaces that rest, with what each node has sent in their groups since. */
   const restingCluster = (count: number) => {
     const cluster = new SpacesCluster({ nodes: 3 });
@@ -221,7 +221,7 @@ describe("a space in which nothing happens rests (rule G3)", () => {
     return { cluster, groups, rests };
   };
 
-  test("but not under a lost leader whose last heartbeat arrives late", () => {
+  test("a late heartbeat from a crashed leader does not make followers quiesce", () => {
     const { cluster, groups } = restingCluster(1);
     const [group = 0] = groups;
     const leader = cluster.leader(group);
@@ -234,7 +234,7 @@ describe("a space in which nothing happens rests (rule G3)", () => {
     cluster.putIn(group, "key", "value");
   });
 
-  test("and keeps its leader without a message, until a request wakes it", () => {
+  test("a quiescent space keeps its leader without heartbeats and wakes on a request", () => {
     const { cluster, groups, rests } = restingCluster(3);
     const terms = groups.map((group) => cluster.leader(group).view(group).term);
     const sent = (): number => cluster.nodes.reduce((sum, node) => sum + node.status(0).transport.messagesSent, 0);
@@ -254,7 +254,7 @@ describe("a space in which nothing happens rests (rule G3)", () => {
     expect(groups.map((group) => cluster.leader(group).view(group).term)).toEqual(terms);
   });
 
-  test("and elects as usual when the node of its leader dies, while the others notice nothing", () => {
+  test("a quiescent space elects a new leader after a leader crash, without affecting other spaces", () => {
     const { cluster, groups } = restingCluster(12);
     const leaderOf = (group: GroupId): NodeId | null => cluster.nodes[0]?.view(group).leader ?? null;
     const dead = leaderOf(groups[0] ?? 0) ?? 1;
@@ -270,7 +270,7 @@ describe("a space in which nothing happens rests (rule G3)", () => {
     cluster.until(() => groups.every((group) => cluster.nodes.every((node) => node.inspect(group).rests)));
   });
 
-  test("and its leader goes on leading when it writes after a long time, however long the disk takes for that", () => {
+  test("the leader keeps leadership when it writes after a long idle period, even on a slow disk", () => {
     const { cluster, groups } = restingCluster(1);
     const [group = 0] = groups;
     cluster.advance(20_000);
@@ -292,7 +292,7 @@ describe("a space in which nothing happens rests (rule G3)", () => {
     expect(leader.view(group)).toMatchObject({ role: "leader", term });
   });
 
-  test("and its leader steps down for a follower whose way to it is cut, as in any other group", () => {
+  test("a quiescent space replaces a partitioned leader, which can no longer commit", () => {
     const { cluster, groups } = restingCluster(1);
     const [group = 0] = groups;
     const old = cluster.leader(group);
@@ -304,8 +304,8 @@ describe("a space in which nothing happens rests (rule G3)", () => {
   });
 });
 
-describe("the removal of a node (rule G5)", () => {
-  test("waits until a space has moved off its only voter", () => {
+describe("node removal (rule G5)", () => {
+  test("is blocked while the node is the only voter of a space", () => {
     const cluster = new SpacesCluster({ nodes: 4 });
     const [from = 0, to = 0] = [1, 2, 3].filter((id) => id !== cluster.leader().id);
     const solo = cluster.create("solo", [from]);
@@ -323,7 +323,7 @@ describe("the removal of a node (rule G5)", () => {
     cluster.putIn(solo, "key", "again");
   });
 
-  test("starts over if a space is created during its check", () => {
+  test("must be retried if a space is created during the safety check", () => {
     const cluster = new SpacesCluster({ nodes: 3 });
     const { id } = cluster.follower();
     cluster.putIn(cluster.create("all"), "key", "value");
@@ -339,7 +339,7 @@ describe("the removal of a node (rule G5)", () => {
   });
 });
 
-test("the leader of a space keeps its members while it cannot read default (rule G4)", () => {
+test("a space leader makes no membership change while the default space is unavailable (rule G4)", () => {
   const cluster = new SpacesCluster({ nodes: 5 });
   const [from = 0, to = 0] = [1, 2, 3].filter((id) => id !== cluster.leader().id);
   const pair = cluster.create("pair", [from, to]);
@@ -358,8 +358,8 @@ test("the leader of a space keeps its members while it cannot read default (rule
   cluster.until(() => cluster.node(to).status(pair).members.voters.length === 1);
 });
 
-describe("the leaders of spaces", () => {
-  test("follow the members of default, and keep a voter that is wanted no more as a learner", () => {
+describe("space leaders", () => {
+  test("track the membership of the default space and demote surplus voters to learners", () => {
     const cluster = new SpacesCluster({ nodes: 3 });
     const [all, pair] = [cluster.create("all"), cluster.create("pair")];
     for (const group of [all, pair]) cluster.putIn(group, "key", "value");
@@ -391,7 +391,7 @@ describe("the leaders of spaces", () => {
     cluster.putIn(pair, "key", "again");
   });
 
-  test("are led by another node once the one that led them has left the cluster, although it still runs", () => {
+  test("are replaced when their node is removed from the cluster, even if it keeps running", () => {
     const cluster = new SpacesCluster({ nodes: 3 });
     const group = cluster.create("all");
     const leaving = cluster.leader().id === 3 ? 1 : 3;
@@ -402,7 +402,7 @@ describe("the leaders of spaces", () => {
     cluster.until(() => !cluster.leader(group).status(group).members.voters.includes(leaving));
   });
 
-  test("spread leadership over the nodes once one is back, and leave alone what was handed over on purpose", () => {
+  test("are rebalanced when a node returns, except after a manual leadership transfer", () => {
     const cluster = new SpacesCluster({ nodes: 3 });
     const groups = Array.from({ length: 9 }, (_, at) => cluster.create(`s${at}`));
     cluster.until(() => cluster.hostsOf(groups.at(-1) ?? 0).length === 3);
@@ -422,7 +422,7 @@ describe("the leaders of spaces", () => {
   });
 });
 
-test("many spaces in one entry are founded and dropped over several turns", () => {
+test("an entry that creates or removes many spaces takes effect over several turns", () => {
   const cluster = new SpacesCluster({ nodes: 3 });
   const first = cluster.create("first");
   const ids = Array.from({ length: 100 }, (_, at) => first + 1 + at);

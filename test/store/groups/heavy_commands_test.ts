@@ -1,4 +1,4 @@
-/** Commands that touch many keys, on real nodes in virtual time: each slice takes a while, and all of them much longer than an election. */
+/** Commands that touch many keys and take longer than an election timeout, on real nodes in virtual time. */
 import { describe, expect, test } from "bun:test";
 import { ByteReader } from "../../../src/lib/byte_reader.ts";
 import { ByteWriter } from "../../../src/lib/byte_writer.ts";
@@ -45,8 +45,8 @@ function hashes(cluster: TestCluster): readonly string[] {
   return cluster.nodes.map((node) => node.status(0).state_hash);
 }
 
-describe("the delete of many keys", () => {
-  test("is followed by the entries that committed meanwhile, without waiting for a timer", () => {
+describe("a large range delete", () => {
+  test("is followed immediately by the entries committed meanwhile, without waiting for a timer", () => {
     const { cluster, leader } = filled();
     deleteAll(cluster, leader);
     untilApplying(cluster);
@@ -56,7 +56,7 @@ describe("the delete of many keys", () => {
     expect(cluster.nodes.map((node) => node.status(0).key_count)).toEqual([1, 1, 1]);
   });
 
-  test("costs no election, shows at once, and lets a put that came meanwhile follow it", () => {
+  test("causes no election, becomes visible atomically and is ordered before a later put", () => {
     const { cluster, leader } = filled();
     const before = cluster.nodes.map((node) => node.status(0));
     const deleted = deleteAll(cluster, leader);
@@ -88,7 +88,7 @@ describe("the delete of many keys", () => {
     expect(leader.status(0).key_count).toBe(1);
   });
 
-  test("outlives a leader that is killed in the middle of it, and is whole after its restart", () => {
+  test("completes on all nodes even if the leader crashes while applying it", () => {
     const { cluster, leader } = filled();
     const deleted = deleteAll(cluster, leader);
     untilApplying(cluster);
@@ -103,7 +103,7 @@ describe("the delete of many keys", () => {
   });
 });
 
-describe("a listing at an old revision, which passes over many keys", () => {
+describe("a listing at an old revision that scans many keys", () => {
   function list(node: Node, revision: number): { outcome: string; keys: number } {
     const listed = { outcome: "waits", keys: -1 };
     const writer = new ByteWriter();
@@ -115,7 +115,7 @@ describe("a listing at an old revision, which passes over many keys", () => {
     return listed;
   }
 
-  test("takes many turns, in which others are answered", () => {
+  test("runs over many turns without blocking other reads", () => {
     const { cluster, leader } = filled();
     const listed = list(leader, 1 + 5);
     let gets = 0;
@@ -127,7 +127,7 @@ describe("a listing at an old revision, which passes over many keys", () => {
     expect(gets).toBeGreaterThan(keyCount / 10 - 5);
   });
 
-  test("is refused when its node stops", () => {
+  test("is rejected when the node stops", () => {
     const { leader } = filled();
     const listed = list(leader, 2);
     leader.stop();

@@ -1,6 +1,6 @@
 /**
- * Leases while leaders are cut off, stopped and killed: none ends as long as a client that knows of its latest renewal may
- * count on it, and each ends in the end.
+ * Leases while leaders are partitioned, paused and killed: no lease expires before the TTL of its latest acknowledged
+ * renewal has passed, and every lease expires eventually.
  */
 import { expect, test } from "bun:test";
 import { ByteWriter } from "../../../src/lib/byte_writer.ts";
@@ -142,7 +142,7 @@ class Faults {
 }
 
 for (const seed of [1, 2]) {
-  test(`no lease ends before its client expects it, and all end in the end (seed ${seed})`, () => {
+  test(`under faults, no lease expires early and every lease expires eventually (seed ${seed})`, () => {
     const world = new Faults(seededRandom(seed));
     for (let step = 0; step < 800; step++) world.step();
     expect(world.held.length).toBeGreaterThan(20);

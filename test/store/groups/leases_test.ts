@@ -1,4 +1,4 @@
-/** The time of leases in a cluster: counted by the leader, survived by the others, never decided by a node that is cut off. */
+/** Lease expiry in a cluster: the TTL survives a failover, and a partitioned node expires no lease. */
 import { describe, expect, test } from "bun:test";
 import { assert } from "../../../src/lib/assert.ts";
 import { ByteReader } from "../../../src/lib/byte_reader.ts";
@@ -88,7 +88,7 @@ function crash(cluster: TestCluster, node: Node): void {
 }
 
 describe("a lease in a cluster", () => {
-  test("ends when its time is over, on all nodes, in one revision", () => {
+  test("expires after its TTL, at the same revision on all nodes", () => {
     const { cluster, grantedAt } = clusterWithLease(10_000);
     const revision = cluster.leader().view(0).revision;
     const ended = endOf(cluster) - grantedAt;
@@ -98,7 +98,7 @@ describe("a lease in a cluster", () => {
     expect(new Set(cluster.nodes.map((node) => node.status(0).state_hash)).size).toBe(1);
   });
 
-  test("begins anew with a renewal", () => {
+  test("restarts its TTL when renewed", () => {
     const { cluster, grantedAt } = clusterWithLease(10_000);
     for (let i = 0; i < 3; i++) {
       pass(cluster, 8000);
@@ -111,7 +111,7 @@ describe("a lease in a cluster", () => {
     expect(ended).toBeLessThan(10_100);
   });
 
-  test("is described by the leader alone, with the time that is left", () => {
+  test("reports its remaining TTL only on the leader", () => {
     const { cluster } = clusterWithLease(10_000);
     pass(cluster, 4000);
     const { answer } = ask(cluster, cluster.leader());
@@ -122,7 +122,7 @@ describe("a lease in a cluster", () => {
     expect(ask(cluster, cluster.follower()).answer).toBe("refused");
   });
 
-  test("many at once are over at once, and none is forgotten", () => {
+  test("expires on time even if thousands of leases expire together", () => {
     const cluster = new TestCluster({ nodes: 3 });
     const leader = cluster.leader();
     const count = 3500;
@@ -138,8 +138,8 @@ describe("a lease in a cluster", () => {
   });
 });
 
-describe("a change of leaders", () => {
-  test("does not lengthen a lease, however many there are", () => {
+describe("leases across leader changes", () => {
+  test("repeated leader changes do not extend a lease", () => {
     const { cluster, grantedAt } = clusterWithLease(60_000);
     for (let i = 0; i < 5; i++) {
       pass(cluster, 8000);
@@ -156,7 +156,7 @@ describe("a change of leaders", () => {
     expect(ended).toBeLessThan(60_000 + electionMs);
   });
 
-  test("while its time is over ends it right after", () => {
+  test("a lease that is due during an election expires right after the election", () => {
     const { cluster, grantedAt } = clusterWithLease(5000);
     pass(cluster, 4900);
     crash(cluster, cluster.leader());
@@ -165,7 +165,7 @@ describe("a change of leaders", () => {
     expect(ended).toBeLessThan(5000 + electionMs);
   });
 
-  test("does not undo a renewal that was acknowledged, though the old leader counted on", () => {
+  test("a renewal acknowledged by the new leader holds despite the old leader's timer", () => {
     const { cluster } = clusterWithLease(5000);
     const old = cluster.leader();
     pass(cluster, 3000); // an election later there is still time for a renewal
@@ -185,8 +185,8 @@ describe("a change of leaders", () => {
   });
 });
 
-describe("a leader that is cut off", () => {
-  test("ends no lease, whatever its clock says; the others do", () => {
+describe("leases with a partitioned leader", () => {
+  test("a partitioned leader cannot expire a lease, but the majority can", () => {
     const { cluster, grantedAt } = clusterWithLease(1000);
     const old = cluster.leader();
     cluster.isolate(old.id);
@@ -200,7 +200,7 @@ describe("a leader that is cut off", () => {
     endOf(cluster);
   });
 
-  test("ends no lease either where all nodes are cut off from each other", () => {
+  test("no lease expires while all nodes are partitioned from each other", () => {
     const { cluster } = clusterWithLease(1000);
     for (const { id } of cluster.nodes) cluster.isolate(id);
     pass(cluster, 30_000);
@@ -209,7 +209,7 @@ describe("a leader that is cut off", () => {
     endOf(cluster);
   });
 
-  test("and stood still, finds a lease renewed by another leader, and leaves it alone", () => {
+  test("a leader that resumes after a pause does not expire a lease renewed by its successor", () => {
     const { cluster } = clusterWithLease(10_000);
     const old = cluster.leader();
     cluster.pause(old.id);
@@ -228,7 +228,7 @@ describe("a leader that is cut off", () => {
   });
 });
 
-describe("a restart of all nodes", () => {
+describe("leases across a full cluster restart", () => {
   const restartAll = (cluster: TestCluster): void => {
     const ids = cluster.nodes.map(({ id }) => id);
     for (const id of ids) cluster.crash(id);
@@ -236,7 +236,7 @@ describe("a restart of all nodes", () => {
     cluster.leader();
   };
 
-  test("lengthens a lease by no more than the interval of checkpoints", () => {
+  test("a restart extends a lease by at most the checkpoint interval", () => {
     const ttlMs = 3_600_000;
     const { cluster, grantedAt } = clusterWithLease(ttlMs, { nodes: 1 });
     const step = 60_000;
@@ -249,7 +249,7 @@ describe("a restart of all nodes", () => {
     expect(ended).toBeLessThan(ttlMs + 300_000 + electionMs);
   });
 
-  test("a second time lengthens it by no more than the first: each begins where a checkpoint was", () => {
+  test("repeated restarts resume a lease from its latest checkpoint", () => {
     const { cluster, grantedAt } = clusterWithLease(40_000);
     expect(checkpointIntervalMs(40_000)).toBe(20_000);
     let restarts = 0;
@@ -261,7 +261,7 @@ describe("a restart of all nodes", () => {
     expect(cluster.clock.now() - grantedAt).toBeLessThan(40_000 + 20_000 + 3 * electionMs);
   });
 
-  test("does not shorten it, from a snapshot neither", () => {
+  test("a restart never shortens a lease, even when restoring from a snapshot", () => {
     const limits = { snapshotEntries: 3, trailingEntries: 1 };
     const { cluster, grantedAt } = clusterWithLease(20_000, { limits });
     pass(cluster, 5000);

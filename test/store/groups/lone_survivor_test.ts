@@ -1,4 +1,4 @@
-/** What a node serves that was started again and hears of no majority. */
+/** Reads on a restarted node that cannot reach a majority. */
 import { expect, test } from "bun:test";
 import { TestCluster, textOf } from "./cluster.ts";
 
@@ -18,7 +18,7 @@ function survivor(limits: { readonly applyBytesMax?: number } = {}, valueOf = (i
   return { cluster, node: cluster.node(id), revision };
 }
 
-test("a node that starts without a majority serves all that it knew to be committed, from the first stale read on", () => {
+test("a node that starts without a majority serves stale reads of all data known to be committed", () => {
   const { cluster, node, revision } = survivor({ applyBytesMax: 1 }); // an entry a round
   const early = cluster.get(node, "key 30", "stale");
   expect(node.openImage(0)).toBe(null); // rather than one that lacks the end
@@ -32,14 +32,14 @@ test("a node that starts without a majority serves all that it knew to be commit
   expect(textOf(cluster.get(node, "key 1", "stale"))).toBe("1");
 });
 
-test("linearizable reads of such a node are refused", () => {
+test("a node that starts without a majority rejects linearizable reads", () => {
   const { cluster, node } = survivor();
   const get = cluster.get(node, "key 1");
   cluster.advance(5000);
   expect(get.end?.kind).toBe("notApplied");
 });
 
-test("a node with much to apply looks at the network after each quarter of a megabyte", () => {
+test("a node with a large apply backlog yields to the event loop every 256 KiB", () => {
   const { cluster, node, revision } = survivor({}, () => "x".repeat(60_000));
   const revisions = [node.status(0).revision];
   while (revisions.at(-1) !== revision && cluster.clock.runDeferred()) revisions.push(node.status(0).revision);

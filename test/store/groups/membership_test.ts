@@ -1,4 +1,4 @@
-/** Changes of members on real nodes in virtual time: what becomes of writes, of the requests, and of removed nodes. */
+/** Membership changes on real nodes in virtual time: concurrent writes, request outcomes and removed nodes. */
 import { describe, expect, test } from "bun:test";
 import { assert } from "../../../src/lib/assert.ts";
 import { type Random, seededRandom } from "../../../src/lib/random.ts";
@@ -70,7 +70,7 @@ function grow(writer: Writer, cluster: TestCluster, ids: readonly number[]): voi
 for (const seed of [1, 2, 3]) {
   const faults = { drop: 0.05, duplicate: 0.1, reorder: 0.2 };
 
-  test(`from one node to five and back, the leader leaving each time: nothing acknowledged is lost (seed ${seed})`, () => {
+  test(`growing to five nodes and removing each leader loses no acknowledged write (seed ${seed})`, () => {
     const cluster = new TestCluster({ nodes: 1, seed });
     cluster.network.faults = faults;
     const writer = new Writer(cluster);
@@ -96,7 +96,7 @@ for (const seed of [1, 2, 3]) {
     expect(last.view(0).role).toBe("leader");
   });
 
-  test(`three nodes take the place of three in one change: nothing acknowledged is lost (seed ${seed})`, () => {
+  test(`replacing all three voters in one change loses no acknowledged write (seed ${seed})`, () => {
     const cluster = new TestCluster({ nodes: 3, seed });
     cluster.network.faults = faults;
     const writer = new Writer(cluster);
@@ -126,7 +126,7 @@ function stir(cluster: TestCluster, writer: Writer, random: Random): void {
 }
 
 for (const seed of [7, 12]) {
-  test(`where messages are late and none is lost, no write ends unknown while all members change (seed ${seed})`, () => {
+  test(`replacing all voters under message delays leaves no write with an unknown outcome (seed ${seed})`, () => {
     const random = seededRandom(seed);
     const cluster = new TestCluster({ nodes: 3, seed });
     const writer = new Writer(cluster);
@@ -150,7 +150,7 @@ for (const seed of [7, 12]) {
   });
 }
 
-test("a removal of the leader loses no write that it had taken in, and the next leader makes the next change", () => {
+test("removing the leader loses no accepted write and transfers leadership", () => {
   const cluster = new TestCluster({ nodes: 3 });
   const old = cluster.leader();
   const { term } = old.view(0);
@@ -167,7 +167,7 @@ test("a removal of the leader loses no write that it had taken in, and the next 
   expect(textOf(cluster.get(next, "after", "stale"))).toBe(after.end?.kind === "applied" ? "2" : null);
 });
 
-test("a change whose leader is cut off has an unknown end there, and the next leader decides it", () => {
+test("a change on a partitioned leader has an unknown outcome and can be retried on the new leader", () => {
   const cluster = new TestCluster({ nodes: 3 });
   const old = cluster.leader();
   cluster.isolate(old.id);
@@ -186,7 +186,7 @@ test("a change whose leader is cut off has an unknown end there, and the next le
   expect(again.end?.kind).toBe("changed");
 });
 
-test("a change whose leader lost its entry and leads again has an unknown end, whatever takes its place", () => {
+test("a change whose entry was overwritten has an unknown outcome, even if its leader is re-elected", () => {
   const cluster = new TestCluster({ nodes: 3 });
   const old = cluster.leader();
   cluster.isolate(old.id);
@@ -210,7 +210,7 @@ test("a change whose leader lost its entry and leads again has an unknown end, w
   expect(change.end).toEqual({ kind: "unknown", reason: "leadershipLost" });
 });
 
-test("a change that was begun survives the death of its leader in the joint configuration", () => {
+test("a membership change completes if the leader crashes during joint consensus", () => {
   const cluster = new TestCluster({ nodes: 5 });
   const old = cluster.leader();
   const [gone = 0, ...rest] = [1, 2, 3, 4, 5].filter((id) => id !== old.id);
@@ -227,7 +227,7 @@ test("a change that was begun survives the death of its leader in the joint conf
   expect(next.status(0).members.voters).toEqual(voters);
 });
 
-test("one change at a time; what asks meanwhile is refused", () => {
+test("a membership change is rejected while another is in progress", () => {
   const cluster = new TestCluster({ nodes: 3 });
   const leader = cluster.leader();
   const [a = 0, b = 0] = [1, 2, 3].filter((id) => id !== leader.id);
@@ -238,7 +238,7 @@ test("one change at a time; what asks meanwhile is refused", () => {
   expect(first.end?.kind).toBe("changed");
 });
 
-test("a node that joins late is sent a snapshot, and votes", () => {
+test("a node that joins after log compaction receives a snapshot and becomes a voter", () => {
   const limits = { snapshotEntries: 10, trailingEntries: 2, snapshotSliceBytes: 100, chunkBytesMax: 100 };
   const cluster = new TestCluster({ nodes: 1, limits });
   const writer = new Writer(cluster);
@@ -257,7 +257,7 @@ test("a node that joins late is sent a snapshot, and votes", () => {
   expect(writer.lostAt(last)).toEqual([]);
 });
 
-test("a node that has joined or left knows it after a restart", () => {
+test("a node knows after a restart that it was added or removed", () => {
   const cluster = new TestCluster({ nodes: 2 });
   const writer = new Writer(cluster);
   cluster.leader();
@@ -277,7 +277,7 @@ test("a node that has joined or left knows it after a restart", () => {
   expect(cluster.leader().view(0).term).toBe(term);
 });
 
-test("a plan changes nothing, and says what a change would", () => {
+test("a dry run reports the result of a membership change without applying it", () => {
   const cluster = new TestCluster({ nodes: 3 });
   const leader = cluster.leader();
   const { last_index } = leader.status(0);
@@ -291,7 +291,7 @@ test("a plan changes nothing, and says what a change would", () => {
   expect(planned.end).toEqual({ ...change.end, kind: "planned" });
 });
 
-test("listeners learn of new members before anything is sent to them", () => {
+test("listeners are notified of new members before any message is sent to those members", () => {
   const cluster = new TestCluster({ nodes: 1 });
   const leader = cluster.leader();
   const told: (readonly number[])[] = [];
@@ -302,12 +302,12 @@ test("listeners learn of new members before anything is sent to them", () => {
   expect(told[0]).toEqual([1, 2]);
 });
 
-describe("a wish becomes a target", () => {
+describe("the target configuration of a membership request", () => {
   const current = { ...newMembership({ voters: [1, 2, 3], learners: [4] }), retired: [9] };
   const servers = [1, 2, 3, 4].map(serverOf);
   const target = (request: Parameters<typeof targetOf>[1]): unknown => targetOf(current, request, servers);
 
-  test("that has the nodes that are named, and all others as they are", () => {
+  test("reflects the requested change and keeps all other members", () => {
     expect(target({ kind: "add", server: serverOf(5) })).toEqual({
       voters: [1, 2, 3],
       learners: [4, 5],
@@ -320,7 +320,7 @@ describe("a wish becomes a target", () => {
     expect(target({ kind: "set", voters: [4, 1] })).toEqual({ voters: [4, 1], learners: [], servers });
   });
 
-  test("unless it names a node that is not there, or an address that is taken", () => {
+  test("is rejected for an unknown node, an existing member or a duplicate address", () => {
     expect(target({ kind: "promote", id: 5 })).toEqual({ reason: "unknownNode", nodes: [5] });
     expect(target({ kind: "set", voters: [1, 5, 6] })).toEqual({ reason: "unknownNode", nodes: [5, 6] });
     expect(target({ kind: "remove", id: 5 })).toEqual({ reason: "unknownNode", nodes: [5] });
@@ -332,7 +332,7 @@ describe("a wish becomes a target", () => {
   });
 });
 
-test("what a node was started with gives addresses of members, never members", () => {
+test("the startup server list overrides member addresses but never adds members", () => {
   const members = newMembership({ voters: [1, 2], servers: [serverOf(1), serverOf(2)] });
   const moved = { ...serverOf(2), service: "elsewhere:1" };
   expect(addressBook(members, [moved, serverOf(3)])).toEqual([serverOf(1), moved]);

@@ -1,10 +1,10 @@
-/** The real node in virtual time: requests, elections, crashes and what the waiting clients get. */
+/** The real node in virtual time: requests, elections, crashes and the outcomes that clients receive. */
 import { describe, expect, test } from "bun:test";
 import { ByteWriter } from "../../../src/lib/byte_writer.ts";
 import { clusterIdBytes, writeFrame } from "../../../src/wire/mod.ts";
 import { clusterId, TestCluster, textOf } from "./cluster.ts";
 
-test("three nodes elect one leader, and a put reaches all of them", () => {
+test("three nodes elect one leader and replicate a put", () => {
   const cluster = new TestCluster({ nodes: 3 });
   const leader = cluster.leader();
   const put = cluster.put(leader, "a", "1");
@@ -15,7 +15,7 @@ test("three nodes elect one leader, and a put reaches all of them", () => {
   expect(cluster.nodes.filter((node) => node.view(0).role === "leader").length).toBe(1);
 });
 
-test("a node alone commits again and applies again what it had before a restart (rule P15)", () => {
+test("a single node recommits and reapplies its log after a restart (rule P15)", () => {
   const cluster = new TestCluster({ nodes: 1 });
   const put = cluster.put(cluster.leader(), "a", "1");
   cluster.settle();
@@ -28,7 +28,7 @@ test("a node alone commits again and applies again what it had before a restart 
   expect(textOf(get)).toBe("1");
 });
 
-test("a node alone acknowledges nothing before its disk has it (rule P2)", () => {
+test("a single node acknowledges a write only after it is durable (rule P2)", () => {
   const cluster = new TestCluster({ nodes: 1, autoComplete: false });
   cluster.until(() => {
     cluster.disk(1).completeAll();
@@ -43,7 +43,7 @@ test("a node alone acknowledges nothing before its disk has it (rule P2)", () =>
   expect(put.end?.kind).toBe("applied");
 });
 
-test("a small batch waits only while the pipeline is full; a large one does not, nor what comes before a transfer", () => {
+test("a full pipeline delays a small batch, but not a large batch or a batch before a transfer", () => {
   const limits = { uncommittedProposalsMax: 2, batchBytesMin: 1000 };
   const cluster = new TestCluster({ nodes: 1, autoComplete: false, limits });
   cluster.until(() => {
@@ -93,7 +93,7 @@ test("all writes of a turn share one entry", () => {
   expect(new Set(revisions).size).toBe(100);
 });
 
-test("a follower refuses writes and names the leader, and answers reads itself at a confirmed index (rule R3)", () => {
+test("a follower rejects writes with a leader hint and serves reads through ReadIndex (rule R3)", () => {
   const cluster = new TestCluster({ nodes: 3 });
   const leader = cluster.leader();
   const follower = cluster.follower();
@@ -107,7 +107,7 @@ test("a follower refuses writes and names the leader, and answers reads itself a
   expect(textOf(get)).toBe("2");
 });
 
-test("a read whose index a node may never get to is refused once it hears no leader (rule R3)", () => {
+test("a read waiting for its read index is rejected when the follower loses its leader (rule R3)", () => {
   const cluster = new TestCluster({ nodes: 3 });
   const leader = cluster.leader();
   const follower = cluster.follower();
@@ -128,7 +128,7 @@ test("a read whose index a node may never get to is refused once it hears no lea
   expect(get.end).toEqual({ kind: "notApplied", reason: "noLeader", leader: null });
 });
 
-test("a leader answers reads from its lease without a round, and a follower by one question (rule R4)", () => {
+test("a lease read needs no heartbeat round on the leader and one request on a follower (rule R4)", () => {
   const cluster = new TestCluster({ nodes: 3 });
   const leader = cluster.leader();
   const follower = cluster.follower();
@@ -143,7 +143,7 @@ test("a leader answers reads from its lease without a round, and a follower by o
   expect(leader.status(0).transport.messagesSent).toBe(sent + 1); // the answer to the follower
 });
 
-describe("where many reads come at a time", () => {
+describe("read batching under load", () => {
   /** A leader that was last asked for three reads at once; `rounds` counts what it has sent to both followers since then. */
   function busy() {
     const cluster = new TestCluster({ nodes: 3, limits: { readsDelayedMin: 3, readDelayMs: 10, readRoundMs: 0 } });
@@ -159,7 +159,7 @@ describe("where many reads come at a time", () => {
     return { cluster, leader, rounds, turn };
   }
 
-  test("they wait as long as every turn brings more, and are confirmed together", () => {
+  test("reads are delayed while each turn brings more, then confirmed in one round", () => {
     const { cluster, leader, rounds, turn } = busy();
     const gets = Array.from({ length: 4 }, () => {
       const get = cluster.get(leader, "a");
@@ -173,7 +173,7 @@ describe("where many reads come at a time", () => {
     expect([rounds(), ...gets.map(textOf)]).toEqual([1, "1", "1", "1", "1"]);
   });
 
-  test("but not for long, and those with a lease not at all", () => {
+  test("the batching delay is bounded, and lease reads are not delayed", () => {
     const { cluster, leader, rounds, turn } = busy();
     const first = cluster.get(leader, "a");
     const leased = cluster.get(leader, "a", "lease");
@@ -187,7 +187,7 @@ describe("where many reads come at a time", () => {
     expect([rounds(), textOf(first), textOf(second)]).toEqual([1, "1", "1"]);
   });
 
-  test("and few do not wait", () => {
+  test("reads are not delayed under low load", () => {
     const { cluster, leader, rounds, turn } = busy();
     cluster.get(leader, "a");
     cluster.settle();
@@ -196,7 +196,7 @@ describe("where many reads come at a time", () => {
     expect(rounds()).toBe(2);
   });
 
-  test("none is forgotten when the node stops", () => {
+  test("delayed reads are rejected when the node stops", () => {
     const { cluster, leader, turn } = busy();
     const get = cluster.get(leader, "a");
     turn();
@@ -205,7 +205,7 @@ describe("where many reads come at a time", () => {
   });
 });
 
-test("a leader that is cut off answers no read once its lease has run out (rules R4 and R7)", () => {
+test("a partitioned leader serves no reads after its lease expires (rules R4 and R7)", () => {
   const cluster = new TestCluster({ nodes: 3 });
   const leader = cluster.leader();
   cluster.get(leader, "a", "lease"); // the first lease read makes the leader acquire a lease
@@ -224,7 +224,7 @@ test("a leader that is cut off answers no read once its lease has run out (rules
   expect(late.end).toMatchObject({ kind: "notApplied" });
 });
 
-test("a leader that is cut off tells its clients that the outcome is unknown, and acknowledges nothing (rule E5)", () => {
+test("a partitioned leader reports an unknown outcome and acknowledges no write (rule E5)", () => {
   const cluster = new TestCluster({ nodes: 3 });
   const old = cluster.leader();
   cluster.isolate(old.id);
@@ -238,7 +238,7 @@ test("a leader that is cut off tells its clients that the outcome is unknown, an
   cluster.until(() => cluster.nodes.some((node) => node !== old && node.view(0).role === "leader"));
 });
 
-test("a write whose place another entry takes is answered as not applied (rule C3)", () => {
+test("a write whose entry is overwritten is never reported as applied (rule C3)", () => {
   const cluster = new TestCluster({ nodes: 3, limits: { electionTimeoutMs: 1000 } });
   const old = cluster.leader();
   cluster.isolate(old.id);
@@ -260,7 +260,7 @@ test("a write whose place another entry takes is answered as not applied (rule C
   expect(["notApplied", "unknown"]).toContain(lost.end?.kind ?? "waiting");
 });
 
-test("leadership moves to the node that was asked for, and the writes under way are applied", () => {
+test("a transfer moves leadership to the requested node, and in-flight writes are applied", () => {
   const cluster = new TestCluster({ nodes: 3 });
   const leader = cluster.leader();
   const target = cluster.follower();
@@ -278,7 +278,7 @@ test("leadership moves to the node that was asked for, and the writes under way 
   expect(cluster.leader()).toBe(target);
 });
 
-test("a transfer to itself, to an unknown node, or from a follower is refused (rule T3)", () => {
+test("a transfer to the leader, to an unknown node or from a follower is rejected (rule T3)", () => {
   const cluster = new TestCluster({ nodes: 3 });
   const leader = cluster.leader();
   const follower = cluster.follower();
@@ -293,7 +293,7 @@ test("a transfer to itself, to an unknown node, or from a follower is refused (r
   ]);
 });
 
-test("a transfer to a node that does not answer ends, and the leader goes on", () => {
+test("a transfer to an unresponsive node times out, and the leader resumes writes", () => {
   const cluster = new TestCluster({ nodes: 3 });
   const leader = cluster.leader();
   const target = cluster.follower();
@@ -310,7 +310,7 @@ test("a transfer to a node that does not answer ends, and the leader goes on", (
   expect(leader.view(0).role).toBe("leader");
 });
 
-test("beyond the limit of waiting bytes a write is refused at once (rule L12)", () => {
+test("a write above the pending byte limit is rejected immediately (rule L12)", () => {
   const cluster = new TestCluster({
     nodes: 3,
     limits: { waitingBytesMax: 4096, payloadBytesMax: 1024, uncommittedBytesMax: 4096 },
@@ -322,7 +322,7 @@ test("beyond the limit of waiting bytes a write is refused at once (rule L12)", 
   expect(puts.filter((put) => put.end?.kind === "applied").length).toBe(4);
 });
 
-test("beyond the limit of waiting writes one is refused at once, and taken again when there is room (rule L12)", () => {
+test("writes above the pending write limit are rejected until capacity is available (rule L12)", () => {
   const cluster = new TestCluster({ nodes: 3, limits: { waitingWritesMax: 5 } });
   const leader = cluster.leader();
   const burst = (): unknown[] => {
@@ -337,7 +337,7 @@ test("beyond the limit of waiting writes one is refused at once, and taken again
   expect(burst()).toEqual([refusal, refusal, refusal]);
 });
 
-test("writes that were proposed count as waiting until they are applied", () => {
+test("proposed writes count toward the pending limit until they are applied", () => {
   const cluster = new TestCluster({ nodes: 3, limits: { waitingWritesMax: 5 } });
   const leader = cluster.leader();
   for (const id of cluster.nodes.map((node) => node.id)) if (id !== leader.id) cluster.crash(id);
@@ -347,7 +347,7 @@ test("writes that were proposed count as waiting until they are applied", () => 
   expect(cluster.put(leader, "a", "1").end).toMatchObject({ kind: "notApplied", reason: "overloaded" });
 });
 
-test("reads are limited in number and in bytes", () => {
+test("pending reads are limited by count and by size", () => {
   for (const limits of [{ waitingReadsMax: 2 }, { waitingReadBytesMax: 10 }]) {
     const cluster = new TestCluster({ nodes: 3, limits });
     const leader = cluster.leader();
@@ -383,7 +383,7 @@ test("every acknowledged write survives the crash of all nodes", () => {
   }
 });
 
-test("a node that stops answers all waiting requests", () => {
+test("a stopping node responds to all pending requests", () => {
   const cluster = new TestCluster({ nodes: 3 });
   const leader = cluster.leader();
   cluster.isolate(leader.id);

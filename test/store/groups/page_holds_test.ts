@@ -1,4 +1,4 @@
-/** What is kept for clients that read page by page: for how long, how much, and at which nodes. */
+/** Revisions held back from compaction for paginated reads: duration, size limit and leader changes. */
 import { expect, test } from "bun:test";
 import { Store } from "../../../src/store/mod.ts";
 import { Housekeeping } from "../../../src/store/groups/store_machine.ts";
@@ -7,7 +7,7 @@ import { apply, put } from "../driver.ts";
 
 const holdMs = 60_000;
 
-test("a revision is held from its last page on, and the oldest counts", () => {
+test("a revision is held for a fixed time after its last page, and the oldest hold applies", () => {
   const holds = new PageHolds(holdMs);
   expect(holds.oldest(0)).toBe(Infinity);
   holds.renew(50, 0);
@@ -23,7 +23,7 @@ test("a revision is held from its last page on, and the oldest counts", () => {
   expect(holds.oldest(290_000)).toBe(Infinity);
 });
 
-test("many pages of a moment are held as one, none of them for less", () => {
+test("holds created close together are merged without shortening any hold", () => {
   const holds = new PageHolds(holdMs);
   for (let revision = 1; revision <= 1000; revision++) holds.renew(revision, revision);
   expect(holds.oldest(holdMs)).toBeLessThanOrEqual(2);
@@ -31,7 +31,7 @@ test("many pages of a moment are held as one, none of them for less", () => {
   expect(holds.oldest(holdMs + 2000)).toBe(Infinity);
 });
 
-test("listings that follow one another closely do not hold the revision of the first for longer", () => {
+test("a continuous stream of listings does not extend the hold of the first listing", () => {
   const holds = new PageHolds(holdMs);
   const pauseMs = 100;
   for (let revision = 1; revision <= 6000; revision++) holds.renew(revision, revision * pauseMs);
@@ -54,7 +54,7 @@ function overwrite(store: Store, times: number): void {
   for (let count = 0; count < times; count++) apply(store, put("x", "v".repeat(100)));
 }
 
-test("nothing that is read is compacted while its next page may come, and then it is", () => {
+test("compaction is deferred until the hold of a paginated read expires", () => {
   const { store, holds, leader, proposed } = kept();
   overwrite(store, 5);
   holds.renew(1, 0);
@@ -65,7 +65,7 @@ test("nothing that is read is compacted while its next page may come, and then i
   expect(proposed).toEqual([store.revision]);
 });
 
-test("what is held for readers has a limit", () => {
+test("compaction overrides page holds when the retained history exceeds a limit", () => {
   const { store, holds, leader, proposed } = kept();
   holds.renew(1, 0);
   overwrite(store, 1000);
@@ -76,7 +76,7 @@ test("what is held for readers has a limit", () => {
   expect(proposed).toEqual([store.revision]);
 });
 
-test("a new leader waits for the pages that its predecessor was asked for, unless the store is new", () => {
+test("a new leader defers compaction for its predecessor's page holds, unless the store is new", () => {
   const { store, leader, proposed } = kept();
   leader.onLeadershipWon(1000);
   overwrite(store, 50);

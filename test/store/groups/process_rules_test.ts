@@ -1,4 +1,4 @@
-/** One real node by itself, with peers and a clock that the test plays: how it comes through a pause, and how it ends. */
+/** One real node with mock peers and a virtual clock: process pauses and uncaught exceptions. */
 import { expect, test } from "bun:test";
 import { ByteWriter } from "../../../src/lib/byte_writer.ts";
 import { silentLogger } from "../../../src/lib/logger.ts";
@@ -57,7 +57,7 @@ function heartbeat(round: number): Heartbeat {
   return { kind: "Heartbeat", group: 0, directory: 0, from: 2, to: 1, term: 1, commitIndex: 0, round, session: 1 };
 }
 
-test("X2 after a pause of ten timeouts a follower reads what waited before it looks at its timer", () => {
+test("X2 after a long pause, a follower processes queued messages before its election timer", () => {
   const { node, clock, sent, settle, receive } = nodeAlone([1, 2, 3]);
   receive(heartbeat(1));
   settle();
@@ -71,7 +71,7 @@ test("X2 after a pause of ten timeouts a follower reads what waited before it lo
   expect(new Set(sent.map(({ kind }) => kind))).toEqual(new Set(["HeartbeatResponse"]));
 });
 
-test("X2 after a pause without news it campaigns once, not once for every timeout that it missed", () => {
+test("X2 after a long pause without messages, a follower campaigns once, not per missed timeout", () => {
   const { node, clock, sent, settle, receive } = nodeAlone([1, 2, 3]);
   receive(heartbeat(1));
   settle();
@@ -82,7 +82,7 @@ test("X2 after a pause without news it campaigns once, not once for every timeou
   expect(sent.map(({ kind, to }) => `${kind} ${to}`)).toEqual(["RequestPreVote 2", "RequestPreVote 3"]);
 });
 
-test("X5 an error in the middle of a turn is never caught", () => {
+test("X5 an exception during a turn propagates uncaught", () => {
   class BrokenStore extends Store {
     override applySlice(): boolean {
       throw new TypeError("a bug in apply");

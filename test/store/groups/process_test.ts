@@ -1,9 +1,9 @@
-/** Rules X1, X2, X3 and X5 with the real node: clocks that lie, processes that stand still, power cuts at any write, and code that throws. */
+/** Rules X1, X2, X3 and X5 with the real node: clock jumps, process pauses, power cuts and exceptions. */
 import { expect, test } from "bun:test";
 import { runSeed } from "../../../src/sim/mod.ts";
 import { TestCluster, textOf } from "./cluster.ts";
 
-test("X1 the wall clock never enters: a run is the same whatever it says", () => {
+test("X1 wall clock jumps do not affect a simulation run", () => {
   const seeds = [5];
   const honest = seeds.map((seed) => runSeed(seed).traceHash);
   const { now } = Date;
@@ -16,7 +16,7 @@ test("X1 the wall clock never enters: a run is the same whatever it says", () =>
   }
 });
 
-test("X2 a follower that stood still for ten timeouts reads its sockets first, and stays a follower", () => {
+test("X2 a follower paused for ten timeouts reads its sockets first and stays a follower", () => {
   const cluster = new TestCluster({ nodes: 3 });
   const leader = cluster.leader();
   const follower = cluster.follower();
@@ -37,7 +37,7 @@ test("X2 a follower that stood still for ten timeouts reads its sockets first, a
   expect(textOf(cluster.get(follower, "k4", "stale"))).toBe("v");
 });
 
-test("X2 a leader that stood still believes nothing of what it knew before: no lease, no write, no read", () => {
+test("X2 a leader deposed during a pause serves no stale reads and commits no writes", () => {
   const cluster = new TestCluster({ nodes: 3 });
   const old = cluster.leader();
   cluster.put(old, "k", "old");
@@ -68,7 +68,7 @@ test("X2 a leader that stood still believes nothing of what it knew before: no l
   expect(textOf(found)).toBe("new");
 });
 
-test("X3 all nodes lose their power at every write of a run of 200 puts, and nothing that was acknowledged is lost", () => {
+test("X3 a power cut on all nodes during each of 200 puts loses no acknowledged write", () => {
   const cluster = new TestCluster({ nodes: 3, autoComplete: false });
   const ids = [1, 2, 3];
   const completeSome = (count: number): void => {
@@ -114,7 +114,7 @@ test("X3 all nodes lose their power at every write of a run of 200 puts, and not
   }
 }, 30_000);
 
-test("X5 what is thrown in apply stops the node, and the others go on", () => {
+test("X5 an exception in apply stops that node, and the other nodes continue", () => {
   const cluster = new TestCluster({ nodes: 3 });
   const leader = cluster.leader();
   const follower = cluster.follower();

@@ -1,4 +1,4 @@
-/** Snapshots of real nodes in virtual time: taken while writes go on, sent to nodes that were away, restored at a start. */
+/** Snapshots on real nodes in virtual time: taken during writes, sent to lagging followers and restored at startup. */
 import { describe, expect, test } from "bun:test";
 import { seededRandom } from "../../../src/lib/random.ts";
 import type { Node, NodeLimits } from "../../../src/store/groups/mod.ts";
@@ -31,7 +31,7 @@ function hashes(cluster: TestCluster): readonly string[] {
 }
 
 describe("snapshots", () => {
-  test("S1 a node compacts its log up to a snapshot, keeps a trailing part, and one file", () => {
+  test("S1 a node compacts its log after a snapshot, keeping trailing entries and one snapshot file", () => {
     const cluster = new TestCluster({ nodes: 1, limits });
     const leader = cluster.leader();
     fill(cluster, leader, { from: 0, count: 100 });
@@ -42,7 +42,7 @@ describe("snapshots", () => {
     expect(cluster.snapshots(1).list().length).toBe(1);
   });
 
-  test("the log grows to half of the last snapshot where that is more than the limit, and half as long again at most", () => {
+  test("the size threshold grows to half of the last snapshot's size, plus up to 50% jitter", () => {
     const cluster = new TestCluster({ nodes: 1, limits: { snapshotEntries: 1_000_000, snapshotSizeBytes: 100 } });
     const leader = cluster.leader();
     for (let i = 0; i < 200; i++) cluster.put(leader, `key ${i}`, "".padEnd(100, "."));
@@ -61,7 +61,7 @@ describe("snapshots", () => {
     }
   });
 
-  test("the entry threshold grows in proportion to a large snapshot", () => {
+  test("the entry threshold grows in proportion to the size of a large snapshot", () => {
     const cluster = new TestCluster({ nodes: 1, limits: { ...limits, largeSnapshotBytes: 10_000 } });
     const leader = cluster.leader();
     cluster.put(leader, "large", new Uint8Array(50_000));
@@ -90,7 +90,7 @@ describe("snapshots", () => {
     expect(leader.status(0).first_index).toBeGreaterThan(needed);
   });
 
-  test("S7 a node that was restored from a snapshot has the state of those that replayed the log", () => {
+  test("S7 a node restored from a snapshot has the same state as nodes that replayed the log", () => {
     const cluster = new TestCluster({ nodes: 3, limits });
     const away = cluster.follower().id;
     const leader = cluster.leader();
@@ -103,7 +103,7 @@ describe("snapshots", () => {
     expect(new Set(hashes(cluster)).size).toBe(1);
   });
 
-  test("P14 a start goes on from the snapshot, and the log after it", () => {
+  test("P14 startup restores the snapshot and replays the log after it", () => {
     const cluster = new TestCluster({ nodes: 1, limits });
     fill(cluster, cluster.leader(), { from: 0, count: 33 });
     const before = cluster.node(1).status(0);
@@ -120,7 +120,7 @@ describe("snapshots", () => {
     expect(textOf(read)).toBe("value 31 ".padEnd(40, "."));
   });
 
-  test("none is taken before all is applied that was there at the start: no client is served until then", () => {
+  test("no snapshot is taken until the startup replay is complete", () => {
     const cluster = new TestCluster({ nodes: 1, limits: { ...limits, snapshotEntries: 1000 } });
     fill(cluster, cluster.leader(), { from: 0, count: 300 });
     const { last_index } = cluster.node(1).status(0);
@@ -137,7 +137,7 @@ describe("snapshots", () => {
     expect(Math.min(...begun)).toBeGreaterThanOrEqual(last_index);
   });
 
-  test("S3 a start without the snapshot that was recorded is refused", () => {
+  test("S3 startup fails if the recorded snapshot is missing", () => {
     const cluster = new TestCluster({ nodes: 1, limits });
     fill(cluster, cluster.leader(), { from: 0, count: 33 });
     const [name = ""] = cluster.snapshots(1).list();
@@ -146,7 +146,7 @@ describe("snapshots", () => {
     expect(() => cluster.start(1)).toThrow(`snapshot ${name}: missing`);
   });
 
-  test("P12 a start from a damaged snapshot is refused, naming it", () => {
+  test("P12 startup fails with an error that names a corrupt snapshot", () => {
     const cluster = new TestCluster({ nodes: 1, limits });
     fill(cluster, cluster.leader(), { from: 0, count: 33 });
     const [name = ""] = cluster.snapshots(1).list();
@@ -155,7 +155,7 @@ describe("snapshots", () => {
     expect(() => cluster.start(1)).toThrow(`snapshot ${name}`);
   });
 
-  test("S1 what a crash left of snapshots that were not recorded is removed", () => {
+  test("S1 startup removes unrecorded snapshots left by a crash", () => {
     const cluster = new TestCluster({ nodes: 1, limits });
     fill(cluster, cluster.leader(), { from: 0, count: 33 });
     const kept = cluster.snapshots(1).list();
@@ -172,7 +172,7 @@ describe("snapshots", () => {
     expect(cluster.snapshots(1).list()).toEqual(kept);
   });
 
-  test("S1 the next snapshot is kept, though it is whole before the last one is recorded", () => {
+  test("S1 a snapshot that completes before the previous snapshot is recorded is not deleted", () => {
     const often = { ...limits, snapshotEntries: 3, snapshotSliceBytes: 100_000, payloadBytesMax: 20 };
     const cluster = new TestCluster({ nodes: 1, autoComplete: false, limits: often });
     const disk = cluster.disk(1);
@@ -198,7 +198,7 @@ describe("snapshots", () => {
     expect(taken.size).toBeGreaterThan(5);
   });
 
-  test("writes go on while a snapshot is taken, a slice a turn", () => {
+  test("writes continue while a snapshot is written incrementally", () => {
     const cluster = new TestCluster({ nodes: 1, limits: { ...limits, snapshotEntries: 50, snapshotSliceBytes: 1 } });
     const leader = cluster.leader();
     const ends: { end: unknown }[] = [];
@@ -217,7 +217,7 @@ describe("snapshots", () => {
     cluster.until(() => again.status(0).key_count === 400);
   });
 
-  test("a snapshot keeps pace with the writes beside it", () => {
+  test("a snapshot keeps pace with concurrent writes", () => {
     const cluster = new TestCluster({ nodes: 1, limits: { ...limits, snapshotEntries: 50, snapshotSliceBytes: 1000 } });
     const leader = cluster.leader();
     let puts = 0;
@@ -228,7 +228,7 @@ describe("snapshots", () => {
     expect(puts).toBeLessThan(1.4 * leader.status(0).snapshot_index);
   });
 
-  test("C3 a request whose entry comes as part of a snapshot has an unknown outcome", () => {
+  test("C3 a request whose index is covered by a received snapshot has an unknown outcome", () => {
     const cluster = new TestCluster({ nodes: 3, limits });
     const old = cluster.leader();
     cluster.isolate(old.id);
@@ -247,7 +247,7 @@ describe("snapshots", () => {
     expect(new Set(hashes(cluster)).size).toBe(1);
   });
 
-  test("S5 a leader change in the middle of a transfer: the next leader begins anew, and the bytes are of one source", () => {
+  test("S5 a new leader restarts an interrupted snapshot transfer without mixing chunks", () => {
     const cluster = new TestCluster({ nodes: 3, limits: { ...limits, chunkBytesMax: 20, inflightChunksMax: 1 } });
     const away = cluster.follower().id;
     const leader = cluster.leader();
@@ -269,7 +269,7 @@ describe("snapshots", () => {
   });
 });
 
-describe("a snapshot that is found damaged when it is sent", () => {
+describe("snapshot corruption detected during a transfer", () => {
   /** A leader whose newest snapshot is the only way for node 3 to catch up, but for how much was applied since. */
   function laggingNode(isLast: (node: Node) => boolean): {
     cluster: TestCluster;
@@ -291,14 +291,14 @@ describe("a snapshot that is found damaged when it is sent", () => {
 
   for (const [what, isLast, spoil] of [
     [
-      "damaged",
+      "corrupt file",
       isAhead,
       (cluster, id, name) => cluster.snapshots(id).damage(name, cluster.snapshots(id).fileBytes(name) - 30),
     ],
-    ["damaged, and nothing is newer", isThere, (cluster, id, name) => cluster.snapshots(id).damage(name, 200)],
-    ["missing", isAhead, (cluster, id, name) => cluster.snapshots(id).remove(name)],
+    ["corrupt file, no newer entries", isThere, (cluster, id, name) => cluster.snapshots(id).damage(name, 200)],
+    ["missing file", isAhead, (cluster, id, name) => cluster.snapshots(id).remove(name)],
   ] as readonly [string, (node: Node) => boolean, (cluster: TestCluster, id: number, name: string) => void][]) {
-    test(`P12 costs that snapshot, and not the leader: ${what}`, () => {
+    test(`P12 the leader replaces the snapshot and keeps leadership: ${what}`, () => {
       const { cluster, leader, away, name } = laggingNode(isLast);
       const { term, applied_index } = leader.status(0);
       spoil(cluster, leader.id, name);
@@ -314,7 +314,7 @@ describe("a snapshot that is found damaged when it is sent", () => {
     });
   }
 
-  test("P12 stops the node if the next one is damaged as well", () => {
+  test("P12 the node stops if the replacement snapshot is also corrupt", () => {
     const cluster = new TestCluster({ nodes: 5, limits });
     const leader = cluster.leader();
     const [first, second] = cluster.nodes.filter((node) => node !== leader);

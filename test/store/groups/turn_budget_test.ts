@@ -49,7 +49,7 @@ test("a replay applies only a few expensive entries in each turn", () => {
 });
 
 for (const consistency of ["stale", "linearizable"] as const)
-  test(`a burst of ${consistency} listings is spread over turns, and a get does not wait for it`, () => {
+  test(`a burst of ${consistency} listings is spread over turns and does not block a get`, () => {
     const { cluster, node } = filled();
     const query = new ByteWriter();
     writeRange(query, { start: bytes("k"), end: null, limit: null, keysOnly: true });
@@ -70,7 +70,7 @@ function* slowCheck(error: ProaError | null): Steps<ProaError | null> {
   return error;
 }
 
-test("writes keep their order while a check takes several turns, and a failed check rejects only its write", () => {
+test("a slow check preserves write order, and a failed check rejects only its own write", () => {
   const { cluster, node } = filled();
   const error = new ProaError("QUOTA_EXCEEDED", "full");
   const ends: unknown[] = [];
@@ -87,7 +87,7 @@ test("writes keep their order while a check takes several turns, and a failed ch
   expect(textOf(cluster.get(node, "key", "stale"))).toBe("1");
 });
 
-test("a node that stops rejects the writes that wait for a check", () => {
+test("a stopping node rejects writes that are waiting for a check", () => {
   const { cluster, node } = filled();
   const ends: unknown[] = [];
   const request = {

@@ -1,4 +1,4 @@
-/** Rule X4 with real nodes: what a newer program has made never reaches the log of one that cannot apply it. */
+/** Rule X4 with real nodes: a node never appends an entry from a newer version that it cannot apply. */
 import { expect, test } from "bun:test";
 import { ByteWriter } from "../../../src/lib/byte_writer.ts";
 import { entryChecksum } from "../../../src/lib/checksum.ts";
@@ -40,7 +40,7 @@ for (const [what, payload, reason] of [
   ["payload version", [2], "unknown payload version 2"],
   ["command", [1, 99, 0, 0, 0, 0, 0], "unknown kind 99"],
 ] as const) {
-  test(`X4 an entry with an unknown ${what} is refused before it is written, and said so; the others go on`, () => {
+  test(`X4 a follower rejects and reports an entry with an unknown ${what}; other nodes continue`, () => {
     const cluster = new TestCluster({ nodes: 3 });
     const leader = cluster.leader();
     const old = cluster.follower();

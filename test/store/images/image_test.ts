@@ -1,4 +1,4 @@
-/** Images of a store that goes on, restored elsewhere: the state at their moment, byte for byte, or nothing (rule S7). */
+/** Images taken during writes: a restore yields exactly the state at the image's index, or fails (rule S7). */
 import { describe, expect, test } from "bun:test";
 import { type ImageSource, Store } from "../../../src/store/mod.ts";
 import { crc32 } from "../../../src/lib/checksum.ts";
@@ -71,8 +71,8 @@ function smallStore(): Store {
   return store;
 }
 
-describe("an image", () => {
-  test("has these bytes", () => {
+describe("a store image", () => {
+  test("has the expected byte encoding", () => {
     const store = new Store();
     apply(store, put("k", "v1"));
     apply(store, put("k", "v2"));
@@ -90,12 +90,12 @@ describe("an image", () => {
     expect(hexOf(drain(store.image()))).toBe(checked + checksum.toString(16).padStart(8, "0"));
   });
 
-  test("of an empty store restores an empty store", () => {
+  test("round-trips an empty store", () => {
     const image = drain(new Store().image());
     expectSame(restored(image, 0), new Store());
   });
 
-  test("fills each slice but the last, and has the same bytes however it is sliced", () => {
+  test("fills every slice except the last and has the same bytes for any slice size", () => {
     const store = smallStore();
     apply(store, put("large", new Uint8Array(60_000).fill(7)));
     const whole = drain(store.image());
@@ -110,7 +110,7 @@ describe("an image", () => {
     for (const sliceBytes of [1, 37, 4096, 1_000_000]) expectSame(restored(whole, 3 + 1, sliceBytes), store);
   });
 
-  test("is of its moment: keys overwritten, deleted, made again and created later do not show", () => {
+  test("excludes all changes made after it was opened", () => {
     const store = new Store();
     apply(store, put("a", "old"), put("b", "old"), put("c", "old"), put("d", "old"));
     const before = factsOf(store);
@@ -120,7 +120,7 @@ describe("an image", () => {
     expect(factsOf(restored(drain(image, 10), 1))).toEqual(before);
   });
 
-  test("does not take a key with it that went and came back meanwhile", () => {
+  test("does not remove a key that was deleted and recreated while the image was open", () => {
     const store = smallStore();
     const whole = drain(store.image());
     const image = store.image();
@@ -138,7 +138,7 @@ describe("an image", () => {
     expectSame(restored(drain(store.image()), store.appliedIndex), store);
   });
 
-  test("is not read after it was closed, and may be closed twice", () => {
+  test("cannot be read after close, and close is idempotent", () => {
     const image = smallStore().image();
     image.next(1);
     image.close();
@@ -149,7 +149,7 @@ describe("an image", () => {
     ended.close();
   });
 
-  test("outlives a restoration of its store", () => {
+  test("stays readable after its store is restored from another image", () => {
     const store = smallStore();
     const whole = drain(store.image());
     const other = new Store();
@@ -163,8 +163,8 @@ describe("an image", () => {
   });
 });
 
-describe("a restoration", () => {
-  test("replaces whatever was there, in one step at its end", () => {
+describe("restoring an image", () => {
+  test("replaces the previous state atomically on finish", () => {
     const store = new Store();
     apply(store, put("x", "y"));
     const before = factsOf(store);
@@ -179,7 +179,7 @@ describe("a restoration", () => {
     expectSame(store, replayed);
   });
 
-  test("never goes back", () => {
+  test("rejects an image older than the store", () => {
     const store = smallStore();
     apply(store, put("b", "next"));
     const back = store.restore(3);
@@ -187,11 +187,11 @@ describe("a restoration", () => {
     expect(() => back.finish()).toThrow("image older than the store");
   });
 
-  test("refuses an image of another index", () => {
+  test("rejects an image with an unexpected index", () => {
     expect(() => restored(drain(smallStore().image()), 4)).toThrow("the snapshot has index 3, expected 4");
   });
 
-  test("refuses every truncation and every flipped bit, and leaves the store as it was", () => {
+  test("rejects every truncation and bit flip, and leaves the store unchanged", () => {
     const image = drain(smallStore().image());
     const store = new Store();
     apply(store, put("x", "y"));
@@ -230,7 +230,7 @@ describe("a restoration", () => {
     return "accepted";
   }
 
-  test("refuses what the checksum does not show", () => {
+  test("rejects a malformed image that has a valid checksum", () => {
     const sectionAt = 56;
     const keysAt = sectionAt + 9 + 4 * 9;
     const firstRecord = { start: keysAt + 9, end: keysAt + 9 + 38 + 1 + 2 };
@@ -273,7 +273,7 @@ describe("a restoration", () => {
   });
 });
 
-describe("images and random commands", () => {
+describe("images taken during random commands", () => {
   const alphabet = "\u0000/abcdé";
 
   function randomKey(random: Random): string {
@@ -318,7 +318,7 @@ describe("images and random commands", () => {
   }
 
   for (const seed of [1, 2, 3]) {
-    test(`agree with a replay of the log, seed ${seed}`, () => {
+    test(`match a replay of the log, seed ${seed}`, () => {
       const random = seededRandom(seed);
       const store = new Store();
       const log: Entry[] = [];

@@ -24,7 +24,7 @@ function anyKeys(random: Random, count: number): readonly string[] {
 }
 
 for (const seed of [1, 2, 3]) {
-  test(`agrees with a map through random changes, seed ${seed}`, () => {
+  test(`the key table matches a Map under random operations, seed ${seed}`, () => {
     const random = seededRandom(seed);
     const keys = anyKeys(random, 400);
     const table = new KeyTable(seed);
@@ -54,7 +54,7 @@ for (const seed of [1, 2, 3]) {
   });
 }
 
-test("compares keys and bounds by their bytes", () => {
+test("the key table compares keys and bounds bytewise", () => {
   const random = seededRandom(4);
   const keys = ["a", "ab", "a\0", "b", "\xff", "\xffa", ...anyKeys(random, 60)];
   const table = new KeyTable(4);
@@ -70,7 +70,7 @@ test("compares keys and bounds by their bytes", () => {
   }
 });
 
-test("keeps a hundred thousand keys, and none that was taken out", () => {
+test("lookups are correct after adding 100,000 keys and deleting a third", () => {
   const table = new KeyTable(7);
   const keys = Array.from({ length: 100_000 }, (_, number) => `key/${number}`);
   const numbers = keys.map((key) => table.add(bytesOf(key)));
@@ -79,7 +79,7 @@ test("keeps a hundred thousand keys, and none that was taken out", () => {
   expect(wrong).toEqual([]);
 });
 
-test("many keys looked for together: what is there is found, and a prefetch finds it too, where keys collide", () => {
+test("batch lookup and prefetch find every existing key despite hash collisions", () => {
   const table = new KeyTable(7);
   const keys = Array.from({ length: 3200 }, (_, number) => `key/${number}`);
   const versions = keys.map((_, at) => (at % 3 === 0 ? noRow : at + 1));
@@ -100,7 +100,7 @@ test("many keys looked for together: what is there is found, and a prefetch find
   expect(seen).toBe(keys.length);
 });
 
-test("a key is added once, and only a key that exists is deleted", () => {
+test("adding a key twice or deleting a missing key throws", () => {
   const table = new KeyTable(7);
   const number = table.add(bytesOf("a"));
   expect(() => {
@@ -114,7 +114,7 @@ test("a key is added once, and only a key that exists is deleted", () => {
   }
 });
 
-test("keys come and go for long: those that are there are found, and what is gone takes no room", () => {
+test("lookups stay correct and memory is reused under key churn", () => {
   const table = new KeyTable(7);
   let before: readonly { readonly key: string; readonly number: KeyNumber }[] = [];
   for (let round = 0; round < 12; round++) {

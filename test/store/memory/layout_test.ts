@@ -4,7 +4,7 @@ import { KeySpace } from "../../../src/store/key_space.ts";
 import { noRow } from "../../../src/store/memory/mod.ts";
 import { Pace } from "../../../src/store/work.ts";
 
-test("two versions of one key are two rows, and their values two places of a slab", () => {
+test("two versions of a key use two rows and two slab slots", () => {
   const keys = new KeySpace(0);
   const text = new TextEncoder();
   const a = text.encode("a");

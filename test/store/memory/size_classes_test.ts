@@ -1,9 +1,9 @@
-/** Sizes of places, and slabs of them: every length has the smallest that holds it, and no place has two values. */
+/** Size classes and slabs: each length maps to the smallest slot size that fits, and each slot has one owner. */
 import { expect, test } from "bun:test";
 import { Slab, classOf, newSizeClasses, slotBytesMax } from "../../../src/store/memory/size_classes.ts";
 import { seededRandom } from "../../../src/lib/random.ts";
 
-test("every length has the smallest size that holds it, and wastes an eighth of it or less than 16 bytes", () => {
+test("each length maps to the smallest size class that fits, wasting under 1/8 or 16 bytes", () => {
   const sizes = newSizeClasses().map(({ slotBytes }) => slotBytes);
   for (let length = 1; length <= slotBytesMax; length++) {
     const number = classOf(length);
@@ -15,7 +15,7 @@ test("every length has the smallest size that holds it, and wastes an eighth of 
   expect(sizes.every((size) => size % 16 === 0)).toBe(true);
 });
 
-test("a place has one owner until it is left, and all of them are found again", () => {
+test("a slot has one owner until it is freed, and freed slots are reused", () => {
   const random = seededRandom(1);
   const slab = new Slab(1, 16, new Uint8Array(1024));
   const owners = new Map<number, number>();
@@ -34,7 +34,7 @@ test("a place has one owner until it is left, and all of them are found again", 
   }
 });
 
-test("a place is not left twice, nor taken where none is free", () => {
+test("freeing a slot twice or allocating from a full slab throws", () => {
   const slab = new Slab(1, 16, new Uint8Array(40));
   expect([slab.take(1), slab.take(2)]).toEqual([0, 1]);
   expect(() => slab.take(3)).toThrow("no free place");

@@ -1,4 +1,4 @@
-/** Values in shared buffers: each reads as what was put, whatever else is put, released, moved and read meanwhile. */
+/** Values in shared buffers stay intact while other values are allocated, freed and moved. */
 import { describe, expect, test } from "bun:test";
 import { type Row, type RowData, Rows, noRow } from "../../../src/store/memory/rows.ts";
 import { ValueSlabs } from "../../../src/store/memory/value_slabs.ts";
@@ -45,9 +45,9 @@ function anyValue(random: Random): Uint8Array {
   return new Uint8Array(random.integer(0, lengthMax)).fill(random.integer(0, 255));
 }
 
-describe("values in slabs", () => {
+describe("value slabs", () => {
   for (const seed of [1, 2, 3, 4]) {
-    test(`stay what they are (seed ${seed})`, () => {
+    test(`keep values intact under random allocations and frees (seed ${seed})`, () => {
       const random = seededRandom(seed);
       const world = new World();
       let owners: readonly Owner[] = [];
@@ -63,7 +63,7 @@ describe("values in slabs", () => {
     });
   }
 
-  test("that come and go use the same memory again", () => {
+  test("reuse the memory of freed values", () => {
     const world = new World();
     const round = (): void => {
       const owners = Array.from({ length: 4000 }, (_, i) => world.settle(new Uint8Array(256).fill(i)));
@@ -98,20 +98,20 @@ describe("values in slabs", () => {
     return share;
   }
 
-  test("that come and go anywhere leave a seventh as much room free while they are few, so that the next ones lie side by side", () => {
+  test("keep about 1/8 of their slots free under churn while the store is small", () => {
     const share = freeShare(new World(), 30_000);
     expect(share).toBeGreaterThan(0.12);
     expect(share).toBeLessThan(0.16);
   });
 
-  test("leave little room free once they are many; when these are gone, few are few again", () => {
+  test("keep less free space while the store is large, and revert when it shrinks", () => {
     const world = new World();
     expect(freeShare(world, 50_000, 4096)).toBeLessThan(0.1);
     expect(world.slabs.freeBytes).toBeLessThan(100_000);
     expect(freeShare(world, 30_000)).toBeGreaterThan(0.12);
   });
 
-  test("of which few live on are moved together, and stay what they are", () => {
+  test("are defragmented when sparse, and keep the moved values intact", () => {
     const random = seededRandom(5);
     const world = new World();
     const owners = Array.from({ length: 40_000 }, (_, at) =>

@@ -1,4 +1,4 @@
-/** Views of a key space that goes on: what they hold in memory, and for how long. What they show is tested with images. */
+/** Which versions the views of a changing key space retain, and for how long. The image tests cover their content. */
 import { expect, test } from "bun:test";
 import { KeySpace } from "../../../src/store/key_space.ts";
 import { noRow } from "../../../src/store/memory/rows.ts";
@@ -35,7 +35,7 @@ function newKeySpace(): KeySpace {
   return keys;
 }
 
-test("versions that came and went while a view of keys is open take no room", () => {
+test("an open key view does not retain versions created after it was opened", () => {
   const keys = newKeySpace();
   const view = keys.view();
   for (let round = 0; round < 10; round++) {
@@ -47,7 +47,7 @@ test("versions that came and went while a view of keys is open take no room", ()
   expect(keys.versions.rows.taken).toBe(keyCount);
 });
 
-test("a version that a view of keys has visited takes no room", () => {
+test("a key view releases a version after visiting it", () => {
   const keys = newKeySpace();
   const view = keys.view();
   putAll(keys);
@@ -64,7 +64,7 @@ test("a version that a view of keys has visited takes no room", () => {
   view.close();
 });
 
-test("a version stays until the last of its views has visited it", () => {
+test("a version is retained until every view has visited it", () => {
   const keys = newKeySpace();
   const views = [keys.view(), keys.view()] as const;
   putAll(keys);
@@ -76,7 +76,7 @@ test("a version stays until the last of its views has visited it", () => {
   for (const view of views) view.close();
 });
 
-test("a view of the history holds its changes and what they replaced until it has visited them", () => {
+test("a history view retains changes and their previous versions until it visits them", () => {
   const keys = newKeySpace();
   putAll(keys);
   const view = keys.historyView();
@@ -94,7 +94,7 @@ test("a view of the history holds its changes and what they replaced until it ha
   view.close();
 });
 
-test("a view that is closed early holds nothing", () => {
+test("closing a view early releases all of its versions", () => {
   const keys = newKeySpace();
   putAll(keys);
   const views = [keys.view(), keys.historyView()] as const;
@@ -106,7 +106,7 @@ test("a view that is closed early holds nothing", () => {
 });
 
 for (const kind of ["view", "historyView"] as const) {
-  test(`a key that went while a ${kind} was open goes with it, once`, () => {
+  test(`a key deleted while a ${kind} is open is freed exactly once, on close`, () => {
     const keys = newKeySpace();
     const view = keys[kind]();
     keys.delete(keys.find(key(7)), ++keys.revision);
